@@ -2,15 +2,19 @@
  * All that the stored data of earlier releases and a cluster before format 7 need of the log of changes.
  * The other folders know only that log: this one translates to it, and the simulators run without.
  */
+import type { Clock } from '../base/clock.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { Logger } from '../base/logger.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import type { Command } from '../cluster/state/commands.ts';
 import { CHANGES_FORMAT, type ChangeDraft } from '../cluster/state/records/changes.ts';
-import type { LaterWrites } from '../read/snapshots/written-files.ts';
-import { inSteps } from '../write/changes/change-groups.ts';
+import type { LaterWrites } from '../read/snapshots/later-writes.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
+import { GoneWriters } from './gone-writers.ts';
+import { SnapshotWrites } from './later-writes/snapshot-writes.ts';
+import { WrittenSources } from './later-writes/written-sources.ts';
+import { unorderedIn, type JournalEntry } from './old-journal.ts';
 import { NOTE_CALLS, OldNotes, type WriteNote } from './old-notes.ts';
 import { OldWitnesses } from './old-witnesses.ts';
 import { StoredMarks } from './stored-marks.ts';
@@ -22,6 +26,8 @@ export interface OldFiles {
   readonly notes: readonly WriteNote[];
   /** Paths of writes that some member has missed. */
   readonly unsent: readonly string[];
+  readonly journal: readonly JournalEntry[];
+  /** Removes both from the disk. */
   readonly removeUnsent: () => Promise<void>;
 }
 
@@ -31,6 +37,7 @@ export interface CompatOptions {
   readonly catalog: FileCatalog;
   /** What the serving threads share. */
   readonly shared: { forget(path: string): void };
+  readonly clock: Clock;
   readonly logger: Logger;
 }
 
@@ -38,6 +45,7 @@ export class Compat {
   readonly #options: CompatOptions;
   readonly #notes: OldNotes;
   readonly #witnesses: OldWitnesses;
+  readonly #writers: GoneWriters;
   #marks: StoredMarks | undefined;
 
   constructor(options: CompatOptions) {
@@ -45,28 +53,32 @@ export class Compat {
     this.#options = options;
     this.#notes = new OldNotes(cluster.bindCalls(NOTE_CALLS).notes, files.notes);
     this.#witnesses = new OldWitnesses(options);
+    this.#writers = new GoneWriters(cluster, options.clock);
     this.#followFrees();
   }
 
-  /** Waits until the state has this start of the peer, and so all loads. */
+  /** Enters the stored writes that the log lacks. It waits until the state has this start, and so is current. */
   orderUnsent(queue: Pick<ChangeQueue, 'addPatiently'>): void {
     const { cluster, files } = this.#options;
     const { id, generation } = cluster.announcement;
-    if (files.unsent.length === 0) return;
+    if (files.unsent.length + files.journal.length === 0) return;
     const unfollow = cluster.state.onChange((state) => {
       if (state.members.get(id)?.generation !== generation) return;
       unfollow();
-      const changes = files.unsent.map((path) => this.#changeOf(state, path));
-      void queue.addPatiently(inSteps(changes)).then(files.removeUnsent);
+      const changes = [
+        ...files.unsent.map((path) => this.#changeOf(state, path)),
+        ...unorderedIn(files.journal, cluster.changes),
+      ];
+      void queue.addPatiently(changes).then(files.removeUnsent);
     });
   }
 
-  laterWrites(writes: LaterWrites): LaterWrites {
+  laterWrites(): LaterWrites {
     const { cluster, catalog, shared, logger } = this.#options;
     const { self, calls, proposer } = cluster;
-    return (this.#marks = new StoredMarks({
+    const marks = (this.#marks = new StoredMarks({
       ...cluster,
-      writes,
+      writes: new SnapshotWrites(cluster.changes, logger),
       catalog,
       logger,
       others: () => this.#others(),
@@ -75,6 +87,12 @@ export class Compat {
       commit: (command) => proposer.commitAsLeader(command as unknown as Command),
       forget: (path) => shared.forget(path),
     }));
+    return {
+      has: (snapshot, path) => marks.has(snapshot, path),
+      hasAny: (snapshot, root) => marks.hasAny(snapshot, root),
+      list: (snapshot, request) => marks.list(snapshot, request),
+      readerOf: (options, files) => new WrittenSources(marks, options, files),
+    };
   }
 
   learnNotes(): Promise<void> {
@@ -86,6 +104,7 @@ export class Compat {
   }
 
   async close(): Promise<void> {
+    this.#writers.close();
     await Promise.all([this.#marks?.close(), this.#witnesses.close()]);
   }
 

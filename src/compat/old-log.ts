@@ -7,7 +7,7 @@
  */
 import type { StateRules } from '../cluster/membership/consensus/replicated-state.ts';
 import { apply } from '../cluster/state/apply/apply.ts';
-import { laterWritesOf } from '../cluster/state/snapshots/later-writes.ts';
+import { laterWritesOf } from './later-writes/folded-writes.ts';
 import {
   done,
   parseState,
@@ -21,15 +21,20 @@ import {
   NO_CHANGES,
   type Change,
   type ChangeDraft,
-  type ChangeGroup,
   type ChangeLog,
-  type Writer,
 } from '../cluster/state/records/changes.ts';
 import { HOLDINGS, recount, withoutHoldings, type CountCommand } from './old-holdings.ts';
+import {
+  applyWithIntents,
+  writersOf,
+  type ForgetCommand,
+  type IntentGroup,
+  type Writer,
+} from './old-intents.ts';
 import { owedOf, withMarksAfter, withMarksOfOwed, withOwedAfter } from './old-loads.ts';
 
 /** A group of changes in format 6. */
-interface OldGroup extends Omit<ChangeGroup, 'closed' | 'changes'> {
+interface OldGroup extends Omit<IntentGroup, 'closed' | 'changes'> {
   readonly written: readonly string[];
   readonly removed: readonly string[];
   /** Directories below which any file may have changed. */
@@ -47,6 +52,7 @@ type AnyCommand =
   | Command
   | ImportCommand
   | CountCommand
+  | ForgetCommand
   | ({ readonly kind: 'changes.order' } & OldGroup);
 
 type ImportingLog = ChangeLog & { readonly isImporting?: true };
@@ -62,9 +68,9 @@ export function hasStoredMarks({ format, changes }: ClusterState): boolean {
 }
 
 /** An intent that an old group leaves out has ended. */
-function groupOf({ changes: log }: ClusterState, old: OldGroup): ChangeGroup {
+function groupOf(state: ClusterState, old: OldGroup): IntentGroup {
   const { writer, generation, sequence, begun, open, mounts, written, removed, trees } = old;
-  const known = log.writers.find(({ id }) => id === writer)?.intents ?? [];
+  const known = writersOf(state).find(({ id }) => id === writer)?.intents ?? [];
   const closed = known.map(({ id }) => id).filter((id) => !open.includes(id));
   const changes = [
     ...written.map((path): ChangeDraft => ({ kind: 'write', path })),
@@ -79,9 +85,14 @@ function applyAny(state: ClusterState, given: Command): Applied {
   if (old.kind === 'changes.import') return imported(state, old);
   if (old.kind === 'paths.count')
     return state.format < TEAMS_FORMAT ? recount(state, old) : done(state, null);
+  if (old.kind === 'guests.forget') return applyWithIntents(state, old, apply);
   const command: Command =
     old.kind === 'changes.order' ? { kind: 'changes.add', ...groupOf(state, old) } : old;
-  const applied = withOwedAfter(state, command, applyWithHoldings(state, command));
+  const applied = withOwedAfter(
+    state,
+    command,
+    applyWithIntents(state, command, applyWithHoldings),
+  );
   if (state.format >= CHANGES_FORMAT || applied.state === state) return applied;
   if (applied.state.format >= CHANGES_FORMAT) return { ...applied, state: switched(applied.state) };
   const { state: next, result } = withOldFree(state, applied);
@@ -127,7 +138,8 @@ function withOldMounts(
   { changes }: ClusterState,
   command: Command,
 ): ChangeLog {
-  const named = command.kind === 'changes.add' ? command.mounts : [];
+  const named =
+    command.kind === 'changes.add' ? ((command as Partial<IntentGroup>).mounts ?? []) : [];
   const added = named.filter((mount) => !before.mounts.includes(mount));
   if (added.length === 0 && changes.mounts === before.mounts) return changes;
   return { ...changes, mounts: added.length > 0 ? [...before.mounts, ...added] : before.mounts };
@@ -152,6 +164,9 @@ function parseAny(serialized: string): ClusterState {
   if (state.format >= CHANGES_FORMAT) return state;
   const log = { ...NO_CHANGES, ...state.changes };
   const recent = log.recent.map((it: Omit<Change, 'kind'>): Change => ({ kind: 'write', ...it }));
-  const writers = log.writers.map((it: Omit<Writer, 'mounts'>) => ({ mounts: log.mounts, ...it }));
+  const writers = writersOf({ changes: log }).map((it: Omit<Writer, 'mounts'>) => ({
+    mounts: log.mounts,
+    ...it,
+  }));
   return { ...state, changes: { ...log, recent, writers, owed: owedOf(state) } };
 }

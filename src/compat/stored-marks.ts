@@ -19,9 +19,9 @@ import { CHANGES_FORMAT, type Change } from '../cluster/state/records/changes.ts
 import { snapshotRoots } from '../cluster/state/snapshots/snapshot-record.ts';
 import { mergeRuns } from '../read/snapshots/runs.ts';
 import { recordsBelow, scanIn } from '../read/snapshots/spaces.ts';
-import type { LaterWrites } from '../read/snapshots/written-files.ts';
+import type { Write } from './later-writes/later-write.ts';
+import type { LoggedWrites } from './later-writes/snapshot-writes.ts';
 import { isAmong } from '../stores/path.ts';
-import { inPieces } from '../write/changes/change-groups.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import { hasStoredMarks, type ImportCommand } from './old-log.ts';
 
@@ -29,7 +29,7 @@ export interface StoredMarksOptions {
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
   readonly changes: Pick<ChangesInForce, 'since' | 'onChange'>;
   /** Those that the changes have. */
-  readonly writes: LaterWrites;
+  readonly writes: LoggedWrites;
   readonly catalog: Pick<FileCatalog, 'getAll' | 'putAll' | 'deleteAll' | 'scan'>;
   /** Other members that are reachable, those first that have been members for longest. */
   readonly others: () => readonly PeerId[];
@@ -43,8 +43,10 @@ export interface StoredMarksOptions {
 
 const SPACE = '!';
 const SOURCE_MAX_COUNT = 3;
+/** Marks in one command. */
+const IMPORT_MAX_COUNT = 64;
 
-export class StoredMarks implements LaterWrites {
+export class StoredMarks implements LoggedWrites {
   readonly #options: StoredMarksOptions;
   readonly #unsubscribe: (() => void)[];
   /** Changes of the marks, one after the other. */
@@ -68,24 +70,20 @@ export class StoredMarks implements LaterWrites {
     this.#follow();
   }
 
-  async has(...file: Parameters<LaterWrites['has']>): Promise<boolean> {
+  async has(...file: Parameters<LoggedWrites['has']>): Promise<boolean> {
     return (await this.#isMarked(...file)) || this.#options.writes.has(...file);
   }
 
-  hasAny(...directory: Parameters<LaterWrites['hasAny']>): boolean {
+  hasAny(...directory: Parameters<LoggedWrites['hasAny']>): boolean {
     const { state, writes } = this.#options;
     return hasStoredMarks(state.current) || writes.hasAny(...directory);
   }
 
-  async names(...file: Parameters<LaterWrites['names']>): Promise<boolean> {
-    return (await this.#isMarked(...file)) || this.#options.writes.names(...file);
-  }
-
-  leftAt(path: string): ReturnType<LaterWrites['leftAt']> {
+  leftAt(path: string): ReturnType<LoggedWrites['leftAt']> {
     return this.#options.writes.leftAt(path);
   }
 
-  async #isMarked(...[snapshot, path]: Parameters<LaterWrites['has']>): Promise<boolean> {
+  async #isMarked(...[snapshot, path]: Parameters<LoggedWrites['has']>): Promise<boolean> {
     const { state, catalog } = this.#options;
     if (!hasStoredMarks(state.current)) return false;
     await this.#untilKnown();
@@ -93,7 +91,7 @@ export class StoredMarks implements LaterWrites {
     return numberOf(mark) >= snapshot.number;
   }
 
-  async list(...[snapshot, request]: Parameters<LaterWrites['list']>) {
+  async list(...[snapshot, request]: Parameters<LoggedWrites['list']>) {
     const { state, catalog, writes } = this.#options;
     if (!hasStoredMarks(state.current)) return writes.list(snapshot, request);
     await this.#untilKnown();
@@ -114,7 +112,7 @@ export class StoredMarks implements LaterWrites {
     const { current } = this.#options.state;
     if (current.lastSnapshot === 0 || current.format >= CHANGES_FORMAT) return;
     const roots = snapshotRoots(current);
-    const marks = changes.flatMap(({ path, afterSnapshot }) =>
+    const marks = changes.flatMap(({ path, afterSnapshot }: Change & Write) =>
       afterSnapshot && isAmong(roots, path) ? markOf(path, afterSnapshot) : [],
     );
     if (marks.length > 0) void this.#store(marks);
@@ -177,7 +175,8 @@ export class StoredMarks implements LaterWrites {
     const { commit } = this.#options;
     await this.#untilKnown();
     for await (const page of this.#pages()) {
-      for (const marks of inPieces(page)) {
+      for (let at = 0; at < page.length; at += IMPORT_MAX_COUNT) {
+        const marks = page.slice(at, at + IMPORT_MAX_COUNT);
         const files = marks.map((mark) => [mark.path, numberOf(mark)] as const);
         await commit({ kind: 'changes.import', files, isLast: false });
       }

@@ -182,14 +182,10 @@ export const PEER_CALLS = {
   // Changes of files
   /** The leader responds when the group is committed, and every current peer has applied it. */
   changesAdd: call<ChangeGroup>('changes.add', 10_000),
-  /** Responds when the writes that the peer has acknowledged have their numbers. */
-  changesFlush: call<null>('changes.flush', 2000),
   /** Responds with the revision of the changes that the holder of the lease has to apply first. */
   changesLease: call<null, number>('changes.lease', 2000),
   /** Whether the peer has applied that revision. It waits for that. */
   changesApplied: call<number, boolean>('changes.applied', 3000),
-  /** A group for which there is no quorum. A stopped peer loses its link within the deadline. */
-  changesTell: call<ChangeGroup>('changes.tell', 3000),
   /** For the FUSE mounts that follow the peer, or one of its guests. */
   appended: call<Append>('changes.appended', APPEND_TELL_MS),
   /** A guest has a member run its renames. */

@@ -5,11 +5,7 @@
 import type { PeerId } from '../base/ids.ts';
 import type { ReadPlacement } from '../base/model/placement.ts';
 import type { KnownNamesOptions } from '../read/engine/listing/known-names.ts';
-import { isAtOrBelow } from '../stores/path.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import type { Currency } from '../versions/leases/currency.ts';
-import type { MissedWrites } from '../versions/leases/missed-writes.ts';
-import type { ReadLease } from '../versions/leases/read-lease.ts';
 import type { RingRanges } from '../versions/sums/ring-sums.ts';
 import { summedAmong } from '../versions/sums/summed-members.ts';
 import type { KeptNames } from './kept-names.ts';
@@ -21,10 +17,6 @@ export interface NameBasisOptions {
   readonly ranges: RingRanges;
   /** Undefined on a member. */
   readonly guestNames: KeptNames | undefined;
-  readonly currency: Pick<Currency, 'isCutOff'>;
-  readonly missedWrites: Pick<MissedWrites, 'arePossible'>;
-  readonly lease: Pick<ReadLease, 'mounts'>;
-  readonly reachesMajority: () => boolean;
 }
 
 type Ranges = KnownNamesOptions['ranges'];
@@ -55,18 +47,5 @@ export class NameBasis {
     const whole = await guestNames?.wholeAt(path);
     const isAbsent = (peer: PeerId) => whole?.unanswered.includes(peer) ?? !asked.includes(peer);
     return ring.readPlacement().members.filter(isAbsent);
-  }
-
-  /**
-   * A peer that reaches no majority may have missed a write that is not in the log, and cannot find out. A
-   * guest that reports itself as cut off lists its names anyway, because its clients have no other peer.
-   */
-  mayHaveMissedWrites(path: string): boolean {
-    const { guestNames, currency, missedWrites, lease, reachesMajority } = this.#options;
-    return (
-      !(guestNames && currency.isCutOff) &&
-      (missedWrites.arePossible || !reachesMajority()) &&
-      lease.mounts.some((mount) => isAtOrBelow(mount, path) || isAtOrBelow(path, mount))
-    );
   }
 }

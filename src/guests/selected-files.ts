@@ -25,7 +25,7 @@ import {
   snapshotSetAt,
 } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { FilePage } from '../read/engine/door.ts';
-import type { LaterWrites } from '../read/snapshots/written-files.ts';
+import type { LaterWrites } from '../read/snapshots/later-writes.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import { type CompileChoice, chooserOf } from '../versions/copies/copy-responder.ts';

@@ -2,11 +2,12 @@
  * The one place at which `src/compat` is plugged in. Without it a peer runs beside peers of its own
  * version only, and opens only data of that version.
  */
+import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import type { StateRules } from '../cluster/membership/consensus/replicated-state.ts';
 import { COMPAT } from '../compat/io/open-compat.ts';
-import type { LaterWrites } from '../read/snapshots/written-files.ts';
+import type { LaterWrites } from '../read/snapshots/later-writes.ts';
 import type { ChangeQueue } from '../write/changes/change-queue.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
@@ -16,7 +17,7 @@ import type { SharedRecords } from '../cache/index/shared-records.ts';
 /** What the log of changes and the cached names leave to `src/compat/compat.ts`, which explains each. */
 export interface Translations {
   orderUnsent(queue: ChangeQueue): void;
-  laterWrites(writes: LaterWrites): LaterWrites;
+  laterWrites(): LaterWrites;
   learnNotes(): Promise<void>;
   isWrittenSince(submittedMs: number, path: string): boolean;
   close(): Promise<void>;
@@ -26,6 +27,7 @@ export interface EarlierParts {
   readonly catalog: FileCatalog;
   readonly shared: SharedRecords;
   readonly cluster: ClusterParts;
+  readonly clock: Clock;
   readonly logger: Logger;
 }
 

@@ -10,6 +10,7 @@
  * the simulated one.
  */
 import type { RequestListener } from 'node:http';
+import { followConfiguredSwitch } from '../admin/mounts/configured-switch.ts';
 import type { RulesInForce } from '../cluster/state/rule-book.ts';
 import type { LocalSocket } from '../read/server/io/place-offer.ts';
 import type { Translations } from './earlier-releases.ts';
@@ -83,6 +84,13 @@ export async function openPeer(platform: Platform, settings: PeerConfig): Promis
   const twins = [writing.kept, revisions];
   open = { wiring, order, readLink, repair, rules, reads, jobs, schedules, twins };
   const life = await openLife({ wiring, repair, ports });
+  await followConfiguredSwitch({
+    note: await platform.disks.openNote('live-stores.json'),
+    mounted: wiring.local.mounted,
+    state: wiring.cluster.state,
+    catchUp: () => order.currency.catchUp(),
+    queue: order.queue,
+  });
   const restRoutes: Peer['restRoutes'] = (socket) =>
     restRoutesOf({ wiring, reads, services, repositories }, socket);
   return {
@@ -136,13 +144,13 @@ async function openGround(
     catalog: local.catalog,
     shared: local.shared,
     cluster,
+    clock: local.clock,
     logger,
   });
   if (compat) closer.own('data of earlier releases', compat);
-  const files = disks.openChangeFiles(cluster.membership.clusterId, logger);
   const order = openChangeParts({
     wiring: wiringOver({ ...local, stores }),
-    files,
+    swept: disks.openSweptFile(cluster.membership.clusterId),
     compat,
     followed,
   });

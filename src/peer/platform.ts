@@ -51,7 +51,7 @@ import type { SnapshotReader } from '../read/snapshots/snapshot-reader.ts';
 import type { UnderStoreDependencies } from '../stores/dependencies.ts';
 import type { MountConfig } from '../stores/mounts.ts';
 import type { UnderStore, UnderStores } from '../stores/under-store.ts';
-import type { ChangeFiles } from '../write/changes/io/change-files.ts';
+import type { SweptFile } from '../write/changes/io/swept-file.ts';
 import type { KeptWrites } from '../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../write/objects/object-writes.ts';
 import type { Writes } from '../write/objects/writes.ts';
@@ -136,7 +136,7 @@ export interface Disks {
   /** Opens the cache in its directories, whose disks report to `ailments`. */
   openCache(options: CachePolicy, ailments: Ailments): Promise<FileSegmentCache>;
   openNote<Note>(name: string): Promise<NoteFile<Note>>;
-  openChangeFiles(cluster: ClusterId, logger: Logger): ChangeFiles;
+  openSweptFile(cluster: ClusterId): SweptFile;
   openEarlierData(parts: EarlierParts): Translations | undefined;
   openStateFile(logger: Logger): StateFile;
   openRevision(logger: Logger): ProvenRevision;

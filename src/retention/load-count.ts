@@ -17,7 +17,7 @@ import type { RepairPlacement } from '../base/model/repair-placement.ts';
 import { spansOf } from '../cache/sums/spans.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { changesWithin } from '../cluster/state/records/change-search.ts';
-import { isOfFiles } from '../cluster/state/records/changes.ts';
+import { isFound, isOfFiles } from '../cluster/state/records/changes.ts';
 import {
   fewPathsAbove,
   isProved,
@@ -72,9 +72,9 @@ async function replacedFileOf(
   const later = changesWithin(current.changes, paths, number).filter(isOfFiles);
   const suspects = new Map(later.map((change) => [change.path, change]))
     .values()
+    .filter((change) => change.isLoss ?? (isFound(change) && change.kind === 'write'))
     .filter(
-      ({ path, number: at, knownTo = at, kind, isLoss, isSeen }) =>
-        (isLoss ?? (isSeen && kind === 'write')) &&
+      ({ path, number: at, knownTo = at }) =>
         takes({ paths }, path) &&
         !recordsThatMayCover(current, path).some(
           (it) => it.number >= knownTo && it.state === 'SUCCEEDED' && takes(it, path),

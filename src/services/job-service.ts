@@ -23,7 +23,6 @@ import { COMMIT_DEADLINE_MS } from '../cluster/membership/consensus/proposer.ts'
 import type { VerifyEvent } from '../repair/verify/verify-report.ts';
 import { IfMissing, type IfMissingOptions } from './if-missing.ts';
 import type { VerifyService } from './verify-service.ts';
-import type { RecordedSpec } from '../cluster/state/records/job-record.ts';
 import {
   pathLoadOf,
   unfinishedLoadAt,
@@ -64,8 +63,6 @@ export interface JobServiceOptions
   readonly expectFetches: (path: string) => void;
   /** @throws cache_full when the load is soon found too large for the caches */
   readonly refuseOversized: (spec: JobSpec) => Promise<void>;
-  /** Resolves when the acknowledged writes cannot overtake such a load any more. */
-  readonly untilNumbered: (spec: RecordedSpec) => Promise<void>;
   readonly onJob: (spec: JobSpec) => void;
   /** Returns a new, unique id. */
   readonly newJobId: () => JobId;
@@ -165,7 +162,6 @@ export class JobService {
     if (parsed) await parsed;
     const submitted = recordedOf(checked);
     if (checked.keepMs !== undefined) await this.#options.refuseOversized(submitted);
-    await this.#options.untilNumbered(submitted);
     const command = this.#commandOf(checked, { jobId, ifMissing });
     const result = (await attempt.commit(proposer, command)) as SubmitResult;
     failpoint('job.submit.committed');
@@ -269,9 +265,8 @@ export class JobService {
       throw new RingloadError('not_found', `no job found for ${refText(ref)}`);
     const status = mayLoad && (await this.status({ id: jobId }));
     if (status) await this.#preflight.checkIndex(status.spec, mayLoad);
-    const { proposer, clock, state, untilNumbered } = this.#options;
+    const { proposer, clock, state } = this.#options;
     const spec = state().jobs.get(jobId)?.spec;
-    if (spec) await untilNumbered(spec);
     const command = {
       kind: 'job.retry',
       jobId,

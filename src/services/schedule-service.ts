@@ -18,7 +18,7 @@ import {
   withScheduledCount,
 } from '../cluster/state/snapshots/snapshot-settings.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
-import { rootsOf, type JobRecord, type RecordedSpec } from '../cluster/state/records/job-record.ts';
+import { rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
 import { snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
 import { NO_CLIENT } from '../write/once/attempt.ts';
 import type { CheckedListing } from '../load/job/leader/checked-listing.ts';
@@ -33,8 +33,6 @@ export interface ScheduleServiceOptions
   readonly limits: SchedulerOptions['limits'];
   readonly rules: SchedulerOptions['rules'] & AnswerParts['rules'];
   readonly onChange: (listener: () => void) => void;
-  /** Resolves when the acknowledged writes cannot overtake such a load any more. */
-  readonly untilNumbered: (spec: RecordedSpec) => Promise<void>;
 }
 
 export class ScheduleService {
@@ -80,7 +78,6 @@ export class ScheduleService {
     let lowered: readonly string[] = [];
     const { schedule, job } = (await attempt.once(async () => {
       spec = await this.#prepare(settings);
-      await this.#options.untilNumbered(spec);
       lowered = loweredCountWarnings(this.#options.state(), spec);
       return attempt.commit(proposer, {
         kind: 'schedule.set',

@@ -1,7 +1,6 @@
 /**
  * The one place that says whether the record of a file is still valid. It compares the record with the
- * changes that this peer has applied from the log, and with those that other peers have announced while there
- * was no quorum. Whether this peer knows all changes is decided in `leases/currency.ts`.
+ * changes that this peer has applied from the log. Whether this peer knows all changes is decided in `leases/currency.ts`.
  */
 import type { PeerId } from '../base/ids.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
@@ -12,7 +11,6 @@ import {
   isWrittenAfter,
   NO_CHANGES,
   type Change,
-  type ChangeDraft,
   type ChangeLog,
   type ChangeMark,
   type ListedAt,
@@ -51,11 +49,6 @@ export interface LaterChanges {
 
 export interface ChangeNotice extends LaterChanges {
   /**
-   * Further files that may change or have changed: those with an open intent, and those whose change is not
-   * in the log yet.
-   */
-  readonly unsure: readonly string[];
-  /**
    * Any file below these paths may have changed, by a free or a missed load. An empty text stands for
    * all paths.
    */
@@ -66,16 +59,7 @@ export interface ChangeNotice extends LaterChanges {
   readonly steps?: readonly string[];
 }
 
-/** Changes that were made without a quorum, and so have no number in the log yet. */
-export interface Unordered {
-  /** The changes that have ended, by path. */
-  readonly changed: ReadonlyMap<string, ChangeDraft>;
-  /** Paths of the writes that are under way. */
-  readonly open: ReadonlySet<string>;
-}
-
 export class ChangesInForce {
-  unordered: Unordered = { changed: new Map(), open: new Set() };
   /**
    * Each function says whether a mark that only this peer knows puts a record in doubt. See
    * `loads/guest-marks.ts` and `checks/repaired-catalog.ts`.
@@ -87,7 +71,6 @@ export class ChangesInForce {
   readonly #compile: CompileFilters;
   #loadMarks: MarkTable;
   #log = NO_CHANGES;
-  #open: ReadonlySet<string> = new Set();
   /** These four tables give the number of the newest change of a path. */
   readonly #files = new Map<string, number>();
   readonly #losses = new Map<string, number>();
@@ -110,12 +93,10 @@ export class ChangesInForce {
   }
 
   standingOf(record: Stamped): Standing {
-    const { path, linkTarget, space } = record;
     // No change alters a snapshot.
-    if (space !== undefined) return 'holds';
+    if (record.space !== undefined) return 'holds';
     if (this.isFreed(record)) return 'freed';
-    if (this.isChanging(path) || (!!linkTarget && this.isChanging(linkTarget))) return 'changing';
-    return this.doubts(record) || this.isUnordered(path) ? 'doubted' : 'holds';
+    return this.doubts(record) ? 'doubted' : 'holds';
   }
 
   get loadMarks(): MarkTable {
@@ -137,35 +118,6 @@ export class ChangesInForce {
     return last && !this.doubts(record) ? { ...record, afterChange: last.number } : record;
   }
 
-  /** Whether a write of the path is under way. */
-  isChanging(path: string): boolean {
-    return this.isOpen(path) || this.unordered.open.has(path);
-  }
-
-  /** Whether the log has an intent for the path. */
-  isOpen(path: string): boolean {
-    this.#follow();
-    return this.#open.has(path);
-  }
-
-  /** The paths of all writes that are under way. */
-  changingPaths(): string[] {
-    this.#follow();
-    return [...this.#open, ...this.unordered.open];
-  }
-
-  /** Whether the file may have a change that the log lacks. */
-  isUnordered(path: string): boolean {
-    return this.unordered.open.has(path) || this.hasUnorderedChange(path);
-  }
-
-  /** Like {@link isUnordered}, but writes that are still under way do not count. */
-  hasUnorderedChange(path: string): boolean {
-    const { changed } = this.unordered;
-    if (changed.has(path)) return true;
-    return changed.size > 0 && pathsUpwards(path).some((above) => changed.get(above)?.isDeep);
-  }
-
   /** The number of the newest change that may have affected this file; 0 if there is none. */
   numberOf(path: string, isGuestCopy = false): number {
     const { marks } = this.log;
@@ -184,11 +136,6 @@ export class ChangesInForce {
     if (isDoubted) return true;
     if (this.log.last <= afterChange) return false;
     return this.numberOf(path, record.isGuestCopy) > afterChange || this.doubtsTarget(record);
-  }
-
-  /** Whether a change that has ended, with or without a number, may have come after the load of the file. */
-  isSuperseded(record: Stamped): boolean {
-    return this.doubts(record) || this.isFreed(record) || this.hasUnorderedChange(record.path);
   }
 
   /** Whether the file that symbolic links lead to may have changed after the load. */
@@ -216,14 +163,11 @@ export class ChangesInForce {
   isWrittenSince(load: ListedAt, path: string): boolean {
     const { log } = this;
     const isLater = (mark: ChangeMark): boolean => isWrittenAfter(mark, load);
-    const isBelow = (other: string): boolean => isAtOrBelow(path, other);
     return (
       changesWithin(log, [path], load.afterChange).some(isLater) ||
       marksAround(log, [path]).some(
-        (mark) => isLater(mark) && (isBelow(mark.path) || isMarked(mark, path)),
-      ) ||
-      this.isUnordered(path) ||
-      [...this.changingPaths(), ...this.unordered.changed.keys()].some(isBelow)
+        (mark) => isLater(mark) && (isAtOrBelow(path, mark.path) || isMarked(mark, path)),
+      )
     );
   }
 
@@ -292,18 +236,16 @@ export class ChangesInForce {
     /** True if `memory` has nothing of snapshots, and so can ignore steps. Default false. */
     readonly isPlain?: boolean;
   }): void {
-    this.onChange(({ files, unsure, marks, roots: plain, guestRoots = [], steps = [] }) => {
+    this.onChange(({ files, marks, roots: plain, guestRoots = [], steps = [] }) => {
       const roots = memory.isPlain ? plain : [...plain, ...guestRoots, ...steps];
-      for (const path of unsure) memory.forget(path);
       for (const { path, version } of files) memory.forget(path, version);
       for (const path of [...marks.map((mark) => mark.path), ...roots]) memory.forgetBelow(path);
     });
   }
 
   /** Tells the listeners of changes that have no number in the log. */
-  notice(news: Partial<Omit<ChangeNotice, 'files'>>): void {
-    for (const listener of this.#listeners)
-      listener({ files: [], marks: [], unsure: [], roots: [], ...news });
+  notice(news: Partial<Omit<ChangeNotice, keyof LaterChanges>>): void {
+    for (const listener of this.#listeners) listener({ files: [], marks: [], roots: [], ...news });
   }
 
   #numberOfFile(path: string, isGuestCopy = false): number {
@@ -346,16 +288,13 @@ export class ChangesInForce {
     }
     for (const { path, number, isLoss } of isFolded ? log.recent.filter(isOfFiles) : later.files)
       (isLoss ? this.#losses : this.#files).set(path, number);
-    const open = log.writers.flatMap(({ intents }) => intents.flatMap(({ paths }) => paths));
-    const unsure = open.filter((path) => !this.#open.has(path));
-    this.#open = new Set(open);
     const steps = added.flatMap(({ kind, path }) => (kind === 'step' ? path : []));
     const roots = added.flatMap((it) => (isOfFiles(it) || it.kind === 'step' ? [] : it.path));
     // The log has been folded past this peer's position, so frees and steps of any path may be missing from
     // it.
     if (before.recent.length > 0 && added.length === log.recent.length) roots.push('');
     for (const root of missed) roots.push(root);
-    const news = { ...later, unsure, roots, steps };
+    const news = { ...later, roots, steps };
     for (const listener of this.#listeners) listener(news);
   }
 }

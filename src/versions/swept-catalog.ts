@@ -132,12 +132,8 @@ export class SweptCatalog implements FileCatalog {
    * @param swept the value of `swept` before the record was read
    */
   judged(record: FileRecord, swept = this.swept): FileRecord {
-    const changes = this.#changes;
     // The peer that asks may not know of these doubts, so the record has to carry the flag.
-    if (
-      record.space === undefined &&
-      (changes.isUnordered(record.path) || changes.isBehind(record))
-    )
+    if (record.space === undefined && this.#changes.isBehind(record))
       return { ...record, isDoubted: true };
     return this.#underChanges(record, swept);
   }

@@ -3,22 +3,18 @@ import { Checker } from '../support/history/checker.ts';
 import { ABSENT, Contents } from '../support/history/contents.ts';
 import { LoadChecker } from '../support/history/load-checker.ts';
 
-/** Peer 2 has no quorum. */
-function open({ couldKnow = true } = {}) {
+function open() {
   const broken: string[] = [];
-  const checker = new Checker(
-    { watchQuorum: (peer) => () => peer !== 2, watchKnowledge: () => () => couldKnow },
-    (promise, isHeld) => {
-      if (!isHeld) broken.push(promise);
-    },
-  );
+  const checker = new Checker((promise, isHeld) => {
+    if (!isHeld) broken.push(promise);
+  });
   const write = (peer: number, value: number, key = 'f'): void => {
     const acknowledged = checker.write(peer, key, value);
     checker.of(key).add(value);
     acknowledged();
   };
-  const read = (peer: number, value: number, isCutOff = false): string | undefined => {
-    checker.read(peer, 'f')('', (state) => state === value, isCutOff);
+  const read = (peer: number, value: number, mayBeOld = false): string | undefined => {
+    checker.read(peer, 'f')('', (state) => state === value, mayBeOld);
     return broken.pop();
   };
   write(0, 1);
@@ -41,16 +37,8 @@ test('checker: a read that overlaps a write may get either state', (t) => {
   t.deepEqual(broken, []);
 });
 
-test('checker: a write without a quorum binds its peer, and all once they have agreed', (t) => {
-  const { checker, write, read } = open();
-  write(2, 2);
-  t.deepEqual([read(0, 1), read(2, 1)], [undefined, 'no older state']);
-  checker.settle();
-  t.is(read(0, 1), 'no older state');
-});
-
-test('checker: a peer without quorum and store may be behind if it says so, and may invent nothing', (t) => {
-  const { write, read } = open({ couldKnow: false });
+test('checker: a read that may be old may still invent nothing', (t) => {
+  const { write, read } = open();
   write(0, 2);
   t.deepEqual(
     [read(1, 1, true), read(1, 1), read(1, 7, true)],

@@ -97,7 +97,7 @@ def rollback(
 ) -> Snapshot:
     """Makes another snapshot the current one, and returns it. The schedule of the path pauses.
 
-    It warns if files stay as they were written or deleted through a peer.
+    It warns if files stay as a release before 0.10.0 has written or deleted them.
 
     :param id: an id, its number, or a tag; default: the snapshot that readers had before
     """

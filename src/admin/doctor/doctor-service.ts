@@ -26,6 +26,7 @@ import { findingsOf, placedText, probedOf } from '../../findings/findings.ts';
 import { hasLackedRoom } from '../../findings/failed-jobs.ts';
 import { checkRoom } from '../../findings/room-checks.ts';
 import { checkFewerCopies } from '../../findings/snapshots/fewer-copies.ts';
+import type { LaterWrites } from '../../read/snapshots/later-writes.ts';
 import { checkWrittenSnapshots } from '../../findings/snapshots/written-snapshots.ts';
 import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 import type { Usage } from '../../contract/schemas/usage.ts';
@@ -54,6 +55,7 @@ export interface DoctorOptions extends Pick<
   readonly schedules: () => readonly ScheduleStatus[];
   readonly principals: () => readonly Principal[];
   readonly rules: KnowsLive;
+  readonly laterWrites: Pick<LaterWrites, 'hasAny'>;
   readonly probePort: PortProbe;
   readonly machine: string;
   readonly stalls: StallWatch;
@@ -150,7 +152,11 @@ export class DoctorService {
         ...checkSchedules(this.#options.schedules()),
         ...checkVersionedPins(state.current),
         ...checkSparedPins(state.current),
-        ...checkWrittenSnapshots(state.current, this.#options.rules.live),
+        ...checkWrittenSnapshots(
+          state.current,
+          this.#options.rules.live,
+          this.#options.laterWrites,
+        ),
         ...checkFewerCopies(state.current),
         ...checkTeams(this.#options.principals(), state.current.pins),
       ],

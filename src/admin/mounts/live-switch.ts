@@ -10,6 +10,8 @@ import { liveInsideError } from '../../load/job/listing/job-preflight.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import { changedMount } from '../../cluster/state/records/mount-record.ts';
+import type { ChangeDraft } from '../../cluster/state/records/changes.ts';
+import { marksOfStore } from '../../cluster/state/store-marks.ts';
 
 export type MountCommand = CommandOf<'mount.add' | 'mount.set'>;
 
@@ -32,10 +34,7 @@ export function checkLiveSwitch(
   const mount = mountAfter(state, command);
   if (!mount) return undefined;
   const { path } = mount;
-  const byPath = (...all: readonly WrittenMount[]) => new Map(all.map((it) => [it.path, it]));
-  const stores = byPath(...state.mounts.values(), ...configured);
-  const before = new LiveStores(stores.values());
-  const after = new LiveStores(byPath(...stores.values(), mount, ...configured).values());
+  const { stores, before, after } = switchOf({ state, configured }, mount);
   const isLive = after.has(path);
   if (before.has(path) === isLive) return undefined;
   for (const root of publishedAround(state, path)) {
@@ -48,7 +47,7 @@ export function checkLiveSwitch(
     .filter(({ root }) => before.has(root) !== after.has(root));
   const [set] = sets;
   if (!set) {
-    const isNew = mountOf(path, [...stores.keys()]) === undefined;
+    const isNew = mountOf(path, stores) === undefined;
     if (isNew) return undefined;
     const isLoaded = loadedPathsOf(state).some(({ paths }) => touches(paths, path));
     return isLive && !isLoaded
@@ -58,10 +57,36 @@ export function checkLiveSwitch(
   const roots = sets.length > 1 ? `${set.root} and ${sets.length - 1} more directories` : set.root;
   const effect = isLive
     ? `readers of ${roots} leave their snapshot and get the store's files, also those that are unpublished or were rolled back; the snapshot stays at ${snapshotPathOf(set.root, set.current)}`
-    : `readers of ${roots} go back to their current snapshot, and do not see what was written directly to the store since, until the next load with --snapshot`;
+    : `readers of ${roots} go back to their current snapshot, and do not see what was written to the store since, until the next load with --snapshot`;
   if (force) return `${effectOn(path, isLive)}; ${effect}`;
   const change = `${path} is not switched ${isLive ? 'to' : 'from'} writes=live`;
   throw new RingloadError('conflict', `${change}: ${effect}. To accept that, add --force`);
+}
+
+/** What has to enter the log before the command: marks, if it makes a live path read-only. */
+export function marksBefore(
+  facts: Omit<SwitchFacts, 'force'>,
+  command: MountCommand,
+): ChangeDraft[] {
+  const mount = mountAfter(facts.state, command);
+  if (!mount) return [];
+  const { stores, before, after } = switchOf(facts, mount);
+  const isEnd = before.has(mount.path) && !after.has(mount.path);
+  return isEnd ? marksOfStore(facts.state, mount.path, stores) : [];
+}
+
+/** The paths of the stores before the mount comes into force, and which paths are live before and after. */
+function switchOf(
+  { state, configured }: Omit<SwitchFacts, 'force'>,
+  mount: WrittenMount,
+): { stores: string[]; before: LiveStores; after: LiveStores } {
+  const byPath = (...all: readonly WrittenMount[]) => new Map(all.map((it) => [it.path, it]));
+  const stores = byPath(...state.mounts.values(), ...configured);
+  return {
+    stores: [...stores.keys()],
+    before: new LiveStores(stores.values()),
+    after: new LiveStores(byPath(...stores.values(), mount, ...configured).values()),
+  };
 }
 
 /** Undefined: the command adds a store that exists, or changes one that does not. */

@@ -23,13 +23,17 @@ import { withInherited } from '../../stores/inner-stores.ts';
 import { requireUsable, tryMount } from './mount-trial.ts';
 import type { LiveMounts } from './live-mounts.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
-import { checkLiveSwitch, type MountCommand } from './live-switch.ts';
+import { checkLiveSwitch, marksBefore, type MountCommand } from './live-switch.ts';
+import { RingloadError } from '../../base/errors.ts';
+import type { ChangeDraft } from '../../cluster/state/records/changes.ts';
 
 export interface MountServiceOptions extends Pick<ClusterParts, 'calls' | 'proposer'> {
   readonly state: () => ClusterState;
   readonly mounted: Pick<LiveMounts, 'ofCluster' | 'inForce' | 'withStoreOf'>;
   /** Resolves when this peer has applied all that is committed. An older state may hide a switch. @throws no_leader */
   readonly catchUp: () => Promise<void>;
+  /** False: no leader has taken the changes. */
+  readonly queue: { add(changes: readonly ChangeDraft[]): Promise<boolean> };
   readonly clock: Clock;
 }
 
@@ -132,7 +136,7 @@ export class MountService {
 
   /** For a command whose settings have been checked. @throws as `add` */
   async change(attempt: Attempt, command: MountCommand, force: boolean): Promise<MountAnswer> {
-    const warning = attempt.isRepeat ? undefined : await this.#checkSwitch(command, force);
+    const warning = attempt.isRepeat ? undefined : await this.#prepareSwitch(command, force);
     const { mount } = (await attempt.commit(this.#options.proposer, command)) as {
       readonly mount: MountRecord;
     };
@@ -140,10 +144,14 @@ export class MountService {
     return { mount, waitingFor, ...(warning !== undefined && { warning }) };
   }
 
-  async #checkSwitch(command: MountCommand, force: boolean): Promise<string | undefined> {
-    const { state, catchUp } = this.#options;
+  /** The marks come first, so that no peer knows of the switch without them. @returns the warning */
+  async #prepareSwitch(command: MountCommand, force: boolean): Promise<string | undefined> {
+    const { state, catchUp, queue } = this.#options;
     await catchUp();
-    return checkLiveSwitch({ state: state(), configured: this.#configured(), force }, command);
+    const facts = { state: state(), configured: this.#configured(), force };
+    const warning = checkLiveSwitch(facts, command);
+    if (await queue.add(marksBefore(facts, command))) return warning;
+    throw new RingloadError('no_leader', 'no leader has taken the switch, so the store stays live');
   }
 
   #configured(): MountRecord[] {

@@ -364,15 +364,6 @@ export const METRIC_TABLE = {
     help: 'Loaded files that this peer has found replaced or deleted in their store. They are read through until the next load.',
     labels: { kind: 'write, delete' },
   },
-  reads_without_lease_total: {
-    type: 'counter',
-    help: 'Lookups of files in writable stores while this peer could not be sure that it knew all writes.',
-    labels: { source: 'store (the store reported the version), cache (the store could not)' },
-  },
-  writes_unordered_total: {
-    type: 'counter',
-    help: 'Writes through this peer that ended before they were ordered, for lack of a quorum.',
-  },
   changes_refused_after_pause_total: {
     type: 'counter',
     help: 'Changes that this peer refused, because it had stood still while they waited.',
@@ -436,8 +427,6 @@ export const COUNTED = [
   'main_thread_lookups_total',
   'unsure_responses_total',
   'store_changes_total',
-  'reads_without_lease_total',
-  'writes_unordered_total',
   'changes_refused_after_pause_total',
   'connections_refused_total',
   'raft_elections_total',
@@ -458,7 +447,6 @@ export const FROM_ZERO: Partial<Record<Counted, readonly string[]>> = {
   fills_followed_bytes_total: ['memory', 'disk'],
   read_troubles_total: ['hedge', 'stall', 'failure'],
   store_changes_total: ['write', 'delete'],
-  reads_without_lease_total: ['store', 'cache'],
   load_bytes_total: ['ufs', 'peer'],
   connections_refused_total: ['rest', 'data', 's3', 'worker'],
 };

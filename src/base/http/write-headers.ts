@@ -14,8 +14,6 @@ export const INHERIT_HEADER = 'x-ringload-inherit';
 export const ANY_ETAG_HEADER = 'x-ringload-any-etag';
 /** Of a request for a change that the log decides: the same text in all its attempts. */
 export const KEY_HEADER = 'Idempotency-Key';
-/** Of a response. `true`: the store has the write, but the log of changes does not have it yet. */
-export const UNORDERED_HEADER = 'x-ringload-unordered';
 
 /** The value of a header that is true or false. @throws invalid_argument */
 export function flagIn(name: string, value = 'false'): boolean {

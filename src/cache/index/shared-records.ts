@@ -12,7 +12,7 @@
  *
  * A record is found only until the lease of this peer ends, unless it is in the own path of a snapshot. Each
  * thread compares that deadline with the clock itself, so it also holds while the main thread stands still.
- * A cut-off peer has another deadline, for its own clients and the records that need no check with the store.
+ * A cut-off peer has another deadline, for its own clients.
  *
  * A record below a root serves for every snapshot that has it, so these take room once (`root-entries.ts`).
  *
@@ -75,20 +75,18 @@ export interface FoundRecord {
 const LEASES = { path: 0, root: 1, cutOff: 2 };
 type Lease = keyof typeof LEASES;
 
-/** Flags of an entry: a root shows it, its mount takes writes, or it is in the own path of a snapshot. */
+/** Flags of an entry: a root shows it, or it is in the own path of a snapshot. */
 const UNDER_ROOT = HAS_RANGE;
-const WRITABLE = 2;
 const IN_OWN_PATH = 4;
 
 /**
- * Words of `marks`: the ends of the leases, the view, the phase of `watchCutOff`, whether a record was looked
- * up, and counts of reserved paths by their hash.
+ * Words of `marks`: the ends of the leases, the view, the phase of `watchCutOff`, and whether a record was
+ * looked up.
  */
 const VIEW = 8;
 const CUT_OFF_PHASE = 10;
 const IS_USED = 11;
-const RESERVED = 12;
-const RESERVED_COUNT = 2 ** 14;
+const WORD_COUNT = 12;
 
 /** What was forgotten since a `putAll` has begun to read. */
 interface Forgotten {
@@ -120,7 +118,7 @@ export class SharedRecords {
    */
   constructor(from: SharedRecordMemory | number = SHARED_RECORDS_MIN_BYTES, nowMs = () => 0) {
     const known = typeof from === 'number' ? undefined : from;
-    const marks = known?.marks ?? new SharedArrayBuffer(4 * (RESERVED + RESERVED_COUNT));
+    const marks = known?.marks ?? new SharedArrayBuffer(4 * WORD_COUNT);
     this.#leaseEnds = new Float64Array(marks, 0, 3);
     if (!known) this.#leaseEnds.fill(Infinity, 0, LEASES.cutOff);
     this.#words = new Int32Array(marks);
@@ -197,26 +195,6 @@ export class SharedRecords {
     this.#table.lock.end();
   }
 
-  /**
-   * For every thread: whether other peers may be asked for the file without the main thread. False
-   * also for a few files whose hashes are alike.
-   */
-  mayAskOthers(path: string): boolean {
-    return Atomics.load(this.#words, reservedOf(path)) === 0;
-  }
-
-  /**
-   * From now on only the main thread responds for files that this peer has no record of. Only for the
-   * main thread, which has to call `release` later.
-   */
-  reserve(path: string): void {
-    Atomics.add(this.#words, reservedOf(path), 1);
-  }
-
-  release(path: string): void {
-    Atomics.sub(this.#words, reservedOf(path), 1);
-  }
-
   /** Resolves when any thread has looked a record up since it last resolved. Only for the main thread. */
   async untilUsed(): Promise<void> {
     await Atomics.waitAsync(this.#words, IS_USED, 0).value;
@@ -245,11 +223,10 @@ export class SharedRecords {
   /**
    * Replaces the plain record of a file, or that in an own path. Only for the main thread.
    * @param lines of the head of a response
-   * @param takesWrites whether the file's mount does. When that changes, call `forgetAll`.
    */
-  put(record: DescribedFile, lines = '', takesWrites = false): void {
+  put(record: DescribedFile, lines = ''): void {
     const { path } = record;
-    const flags = record.snapshot !== undefined ? IN_OWN_PATH : takesWrites ? WRITABLE : 0;
+    const flags = record.snapshot !== undefined ? IN_OWN_PATH : 0;
     if (flags === IN_OWN_PATH && !snapshotPlaceOf(path)) return;
     this.#table.put(
       path,
@@ -387,10 +364,6 @@ export class SharedRecords {
     if (flags & IN_OWN_PATH) return true;
     if (flags & IN_DOUBT && !(flags & UNDER_ROOT)) return false;
     if (nowMs < (ends[flags & UNDER_ROOT ? LEASES.root : LEASES.path] ?? 0)) return true;
-    return isForClient && (flags & WRITABLE) === 0 && nowMs < (ends[LEASES.cutOff] ?? 0);
+    return isForClient && nowMs < (ends[LEASES.cutOff] ?? 0);
   }
-}
-
-function reservedOf(path: string): number {
-  return RESERVED + ((hashOfText(path) >>> 7) & (RESERVED_COUNT - 1));
 }

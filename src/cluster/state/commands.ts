@@ -348,8 +348,6 @@ type Change =
   | RenameCommand
   /** From here on the state keeps what guests need. Loads may have these selectors without a member. */
   | { readonly kind: 'guests.expect'; readonly selectors: readonly string[] }
-  /** These guests are gone: their open intents count as writes. */
-  | { readonly kind: 'guests.forget'; readonly ids: readonly PeerId[] }
   | {
       readonly kind: 'cache.free';
       readonly path: string;

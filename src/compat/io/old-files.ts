@@ -1,4 +1,4 @@
-/** What 0.2.0 and 0.3.0 have stored of writes that no log has. */
+/** What earlier releases have stored of writes that no log has. */
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import { readJsonLines } from '../../base/io/json-lines.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { OldFiles } from '../compat.ts';
+import type { JournalEntry } from '../old-journal.ts';
 import type { WriteNote } from '../old-notes.ts';
 
 const NOTES_FORMAT = 1;
@@ -17,15 +18,23 @@ export function openOldFiles(dataDir: string, logger: Logger): OldFiles {
   const notes = join(dataDir, 'written-names.json');
   // Each line has a member, and the paths of writes that it has missed.
   const unsent = join(dataDir, 'unsent-writes.jsonl');
-  const warn = warner(unsent, 'the writes that members have missed cannot be read');
+  const warn = (file: string) => warner(file, 'the writes that members have missed cannot be read');
   const pathsOf = (line: unknown): string[] => (line as [string, unknown[]])[1].map(String);
+  const journal = join(dataDir, 'unordered-writes.jsonl');
+  const entryOf = (line: unknown): JournalEntry => {
+    const [kind, paths, origin] = line as JournalEntry;
+    return origin ? [kind, paths.map(String), origin] : [kind, paths.map(String)];
+  };
   return {
     notes: readNotes(
       notes,
       warner(notes, 'the notes of writes cannot be read: those of other peers are used'),
     ),
-    unsent: [...new Set(readJsonLines(unsent, pathsOf, warn).flat())],
-    removeUnsent: () => rm(unsent, { force: true }).catch(warn),
+    unsent: [...new Set(readJsonLines(unsent, pathsOf, warn(unsent)).flat())],
+    journal: readJsonLines(journal, entryOf, warn(journal)),
+    removeUnsent: async () => {
+      for (const file of [unsent, journal]) await rm(file, { force: true }).catch(warn(file));
+    },
   };
 }
 

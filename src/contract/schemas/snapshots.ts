@@ -75,7 +75,7 @@ export const snapshot = named('Snapshot', {
   ),
   written: optional(
     object({ count, examples: listOf(path), directories: listOf(path) }),
-    'only from a rollback: the files that stay as they were written or deleted through a peer, and the directories of which all files do',
+    'only from a rollback: the files that stay as a release before 0.10.0 has written or deleted them, and the directories of which all files do',
   ),
   warning: optional(text, 'only with `written`: the same in words, and the way back'),
 });

@@ -26,7 +26,7 @@ import {
 import { openStateFile } from '../../guests/io/state-file.ts';
 import { FailureFile, failureListPath } from '../../load/job/leader/io/failure-file.ts';
 import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
-import { openChangeFiles } from '../../write/changes/io/change-files.ts';
+import { openSweptFile } from '../../write/changes/io/swept-file.ts';
 import { catalogFolder, closeFoldersWithNames } from '../data-dir.ts';
 import { EARLIER_RELEASES } from '../earlier-releases.ts';
 import type { HostOptions } from '../node-options.ts';
@@ -60,7 +60,7 @@ export function hostDisks(options: HostOptions, scan: ScanSegment): Disks {
     openLog: (own) => openFileLogStorage(raftFolder(dataDir), own),
     openCache: (policy, ailments) => openCache(options, { ...policy, scan }, ailments),
     openNote: (name) => openNoteFile(join(dataDir, name)),
-    openChangeFiles: (cluster, own) => openChangeFiles(dataDir, cluster, own),
+    openSweptFile: (cluster) => openSweptFile(dataDir, cluster),
     openEarlierData: (parts) => EARLIER_RELEASES?.open(dataDir, parts),
     openStateFile: (own) => openStateFile(dataDir, own),
     openRevision: (own) => provenRevision(config.peer, own),

@@ -39,7 +39,7 @@ export function logForReaders({
     order: async (drafts) => {
       const { last } = changes.log;
       const isApplied = (): boolean => drafts.every(({ path }) => changes.numberOf(path) > last);
-      await order.writes.order(drafts);
+      await order.queue.add(drafts);
       if (!isApplied()) await catchUp({ calls, leader, consensus, clock: local.clock });
       return isApplied();
     },

@@ -67,7 +67,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     start: `${self} ${local.identity.generation}`,
     append: (command) => proposer.commitAsLeader(times.timed(command)),
     steps: order.steps,
-    writes: order.writes,
+    queue: order.queue,
     onFinished: (counters) => countFiles(metrics, counters),
   });
   const link = ownerLink(calls, state);
@@ -106,7 +106,7 @@ export function openJobParts({ wiring: ungated, order, repair, reads }: Context)
     caches,
     isCached: (path) => local.cached.has(path),
     isPublished: (path) => reads.files.isPublished(path),
-    numberWrites: (spec) => order.writes.untilNumbered(spec).then(() => state.current.changes.last),
+    lastChange: () => state.current.changes.last,
     owners: link,
     compare: link.compare,
     rooms,

@@ -139,7 +139,7 @@ export function openReadParts(context: Context): ReadParts {
   const { cache, loader, stores, shared, clock } = local;
   const { openStoreRange, browse, stat } = local.movers;
   const { ring, state, changes } = cluster;
-  const { missedWrites, lease, catalog } = order;
+  const { lease, catalog } = order;
   const names = openNames(context, () => files);
   const snapshots = openSnapshotParts(context);
   const gate = new RenameGate(() => state.current.renames, cluster.calls, clock);
@@ -208,7 +208,6 @@ export function openReadParts(context: Context): ReadParts {
       sources,
       changes,
       newestOf: (records) => newestRecord(records, cluster.jobOrder),
-      missedWrites,
       network: readLink,
       placement,
       segmentSizeBytes: load.segmentSizeBytes,
@@ -248,7 +247,6 @@ export function openReadParts(context: Context): ReadParts {
     hasAttributes: (path) => stores.storeOf(path).hasAttributes === true,
     mayLackAttributes: () => state.current.format >= DATA_SETS_FORMAT,
     linesOf: usualLinesOf,
-    takesWrites: (path) => lease.mountOf(path) !== undefined,
   });
   local.storedCatalog.onStored((records) => {
     // Readers tend to follow a load.
@@ -273,7 +271,6 @@ export function openReadParts(context: Context): ReadParts {
     clock,
   });
   closer.own('lease of the serving threads', currency);
-  local.mounted.onChange(order.takeMounts);
   closer.add('served records', () => served.close());
   const noteReads = (entries: Uint32Array, bytes: number): void => {
     if (entries.length === 0) return;

@@ -181,7 +181,7 @@ const files: ThreadFiles = new ThreadFiles({
   waits,
   ownersOf: (segment, count) => {
     const { path } = segment;
-    if (!ring || others?.view !== records.view || !records.mayAskOthers(path)) return undefined;
+    if (!ring || others?.view !== records.view) return undefined;
     if (!mounts.some((mount) => isAtOrBelow(mount, path))) return undefined;
     // A guest keeps what it reads, so it passes no bytes on from other peers at its first try.
     if (isGuestId(ring.placement.self)) return undefined;

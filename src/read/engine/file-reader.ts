@@ -65,7 +65,6 @@ export class FileReader extends FileFinder implements FileService {
   constructor(options: FileReaderOptions) {
     super(options);
     this.#options = options;
-    const { missedWrites, changes } = options;
     this.#lister = new Lister({
       ...options,
       reach: this.reach,
@@ -76,10 +75,7 @@ export class FileReader extends FileFinder implements FileService {
       decisionOf: (...facts) => this.decisionOf(...facts),
       maxAgeMs: options.metadataMaxAgeMs ?? 0,
       mayRemember: (prefix) =>
-        this.mayTrustCaches(prefix) &&
-        options.rules.live.among(prefix) === 'none' &&
-        missedWrites.isCurrent(prefix) &&
-        !changes.changingPaths().some((path) => path.startsWith(prefix)),
+        this.mayTrustCaches(prefix) && options.rules.live.among(prefix) === 'none',
     });
     this.#ranges = new RangeReader({
       ...options,

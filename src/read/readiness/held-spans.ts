@@ -14,7 +14,7 @@ import {
   snapshotSetAt,
 } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshots/snapshot-ids.ts';
-import type { LaterWrites } from '../snapshots/written-files.ts';
+import type { LaterWrites } from '../snapshots/later-writes.ts';
 import type { CopyShelf } from '../../versions/copies/copy-shelf.ts';
 import type { OwnCopy } from '../../versions/copies/own-copy.ts';
 import type { Subtree } from '../../versions/copies/views.ts';

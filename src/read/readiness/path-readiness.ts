@@ -47,9 +47,7 @@ import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { HeldSpans, type HeldSpansOptions, type WatchedCache } from './held-spans.ts';
 import { unfinishedAmong } from './unfinished-files.ts';
-import type { MissedWrites } from '../../versions/leases/missed-writes.ts';
-import { forEachAtOnce } from '../../base/limits/work-limit.ts';
-import type { ChangeMark } from '../../cluster/state/records/changes.ts';
+import { isFound, type ChangeMark } from '../../cluster/state/records/changes.ts';
 import { changesWithin, marksAround } from '../../cluster/state/records/change-search.ts';
 
 /** The first page tells who responds, and mostly whether this peer has nothing to do with the path. */
@@ -58,7 +56,6 @@ const PAGE = { firstCount: 4, factor: 8, maxCount: 1000 };
 const PATH_MAX_COUNT = 100;
 /** Kubernetes gives a probe one second. */
 const PATIENCE_MS = 300;
-const LOOKUP_MAX_COUNT = 16;
 
 export interface GuestReadiness {
   /** Whether the guest reaches the ring, and is on its way to all selected files. */
@@ -68,9 +65,7 @@ export interface GuestReadiness {
 
 export interface PathReadinessOptions extends HeldSpansOptions {
   readonly names: Pick<KnownNames, 'wholenessOf'>;
-  readonly files: Pick<FileService, 'list' | 'find'>;
-  readonly currency: { readonly isCutOff: boolean };
-  readonly missedWrites: Pick<MissedWrites, 'isCurrent'>;
+  readonly files: Pick<FileService, 'list'>;
   readonly cache: Pick<SegmentCache, 'lookup' | 'confirmFiles'> & WatchedCache;
   readonly stores: Pick<UnderStores, 'storeOf'>;
   readonly changes: Pick<ChangesInForce, 'keepCurrent' | 'isWrittenSince'>;
@@ -158,8 +153,7 @@ export class PathReadiness {
       if (probed.whole?.members === whole.members && this.#isUnchanged(root, probed)) return {};
       const silent = page.unanswered?.map((id) => state().members.get(id));
       const member = page.isComplete ? undefined : silent?.find((each) => each && isOnRing(each));
-      const mixture =
-        (await this.#mixtureAmong(root, page.files)) ?? (await this.#changeAmong(page.files));
+      const mixture = await this.#mixtureAmong(root, page.files);
       if (mixture !== undefined) {
         probed.whole = undefined;
         return { lack: mixture };
@@ -196,7 +190,7 @@ export class PathReadiness {
       const page = await this.#options.files.list({ root, after, limit, check });
       yield page;
       if (page.next === undefined) return;
-      if (page.files.length > 0 && !this.#asksStore(root)) held ??= await this.#held.below(root);
+      if (page.files.length > 0) held ??= await this.#held.below(root);
       const next = nameAfter(live + page.next.slice(root.length));
       const span = held?.from(next);
       [after, limit] = [page.next, Math.min(PAGE.maxCount, PAGE.factor * limit)];
@@ -243,7 +237,7 @@ export class PathReadiness {
     const isUnloaded = ({ path, lastWrite = 0 }: ChangeMark): boolean =>
       !snapshotSetAt(state, path) &&
       lastWrite > (provedLoadOf(state, isWithin(root, path) ? path : root)?.number ?? Infinity);
-    const seen = changesWithin(state.changes, [root]).filter(({ isSeen }) => isSeen);
+    const seen = changesWithin(state.changes, [root]).filter(isFound);
     const file = seen.find((change) => change.kind === 'write' && isUnloaded(change));
     if (file) return `the store has replaced ${file.path}`;
     const isLive = this.#options.stores.storeOf(root).writer !== undefined;
@@ -260,21 +254,6 @@ export class PathReadiness {
     const file = find();
     const cause = file?.load ? `job ${file.load.jobId} is ${file.load.state}` : 'a load runs';
     return file && `${root} is a mixture of two loads: ${file.path} is new, and ${cause}`;
-  }
-
-  /** A peer that is cut off serves what a writable store has, which may not be what is cached. */
-  async #changeAmong(records: readonly FileRecord[]): Promise<string | undefined> {
-    const { files, missedWrites, currency } = this.#options;
-    if (!currency.isCutOff) return undefined;
-    const asked = records.filter(
-      ({ path, snapshot }) => !snapshot && !missedWrites.isCurrent(path),
-    );
-    let changed: string | undefined;
-    await forEachAtOnce(asked, LOOKUP_MAX_COUNT, async ({ path, version }) => {
-      const served = await files.find(path).catch(() => undefined);
-      if (served?.version !== version) changed = path;
-    });
-    return changed && `this peer is cut off, and ${changed} has changed in the store`;
   }
 
   #isSwitching(root: string, { wasWhole, wholeSnapshots }: Probed): boolean {
@@ -296,13 +275,7 @@ export class PathReadiness {
     const state = this.#options.state();
     // A load replaces files without a change of the state.
     if (!snapshotSetAt(state, root) && activeJobsAround(state, root).length > 0) return false;
-    return probed.whole?.view === this.#viewOf(root, probed) && !this.#asksStore(root);
-  }
-
-  /** Whether {@link #changeAmong} needs each record. */
-  #asksStore(root: string): boolean {
-    const { currency, missedWrites, state } = this.#options;
-    return currency.isCutOff && !missedWrites.isCurrent(root) && !snapshotSetAt(state(), root);
+    return probed.whole?.view === this.#viewOf(root, probed);
   }
 
   /** Changes with each load, write, free and snapshot that touches the path, and when a watched segment goes. */

@@ -33,7 +33,7 @@ import { PAGE_COUNT, type Pages } from '../engine/records/record-walks.ts';
 import type { ShownSnapshots } from '../engine/records/served-records.ts';
 import { withoutCounter } from '../../cache/snapshots/stored-forms.ts';
 import { scanIn } from './spaces.ts';
-import type { LaterWrites } from './written-files.ts';
+import type { LaterWrites } from './later-writes.ts';
 import type { KnowsLive } from '../../cluster/state/live-stores.ts';
 
 export interface ShownRecordsOptions {

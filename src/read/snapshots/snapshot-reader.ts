@@ -2,13 +2,12 @@
  * The engine with snapshots. This is the only place that maps a path to a snapshot, for all doors.
  *
  * - The own path of a snapshot shows exactly its files.
- * - A root shows its current snapshot, but for files that were written through a peer since. These are
- *   found as any other file.
+ * - A root shows its current snapshot, but for those of `later-writes.ts`. These are found as any other file.
  * - A root in a live store shows the store. Only the listing of its directory `.snapshot` has the own paths.
  * - A listing from above a root has the names of the store, with those of the root in their place.
  * - Each read and listing waits until this peer may serve (`currency.ts`), except in a known own path.
- * - A cut-off peer shows the snapshot and the writes that it knows. The store cannot tell it of further
- *   writes: another version there may as well be unpublished, or rolled back.
+ * - A cut-off peer shows the snapshot that it knows. It does not ask the store, whose version may be unpublished
+ *   or rolled back.
  *
  * What is found has the path that was asked for. Its bytes are the segments of the live path in exactly
  * that version, from a cache or from the store.
@@ -52,8 +51,7 @@ import { withOwnOrder, levelOf, levelRunOf, storeRunOf, type LevelRun } from './
 import { LackedNames } from './lacked-names.ts';
 import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
-import { PAGE_MAX_COUNT, WrittenFiles, type LaterWrites } from './written-files.ts';
-import { WrittenSources } from './written-sources.ts';
+import type { LaterWrites, WrittenListing, WrittenReader } from './later-writes.ts';
 import { cutOffError, type Currency } from '../../versions/leases/currency.ts';
 import type { Loss } from '../engine/range-reader.ts';
 import { decide, type Decision, type FileFacts } from '../../versions/decide.ts';
@@ -88,7 +86,7 @@ export class SnapshotReader extends FileReader {
   readonly lacked: LackedNames;
   readonly #options: FileReaderOptions;
   readonly #parts: SnapshotParts;
-  readonly #written: WrittenSources;
+  readonly #written: WrittenReader;
   readonly #knowsSteps = (): boolean => this.#parts.steps.knownForMs() > 0;
 
   constructor(options: FileReaderOptions, parts: SnapshotParts) {
@@ -97,7 +95,7 @@ export class SnapshotReader extends FileReader {
       names: {
         browse: (request) => options.names.browse(request),
         ifKnown: (path, read) => options.names.ifKnown(path, read),
-        lacks: async (path) => this.#written.leftAt(path) === null || options.names.lacks(path),
+        lacks: async (path) => this.#written.isDeleted(path) || options.names.lacks(path),
       },
       // Serving threads would go on with a plain record below a root after a step.
       onFound: (found, learned) => {
@@ -107,7 +105,7 @@ export class SnapshotReader extends FileReader {
     this.#options = options;
     this.#parts = parts;
     this.lacked = new LackedNames(options.clock);
-    this.#written = new WrittenSources(options, parts, {
+    this.#written = parts.writes.readerOf(options, {
       find: (path) => super.find(path),
       listRecords: (request) => this.listRecords(request),
       mayTrustCaches: (path) => this.mayTrustCaches(path),
@@ -339,19 +337,18 @@ export class SnapshotReader extends FileReader {
   async #liveRun(
     set: PublishedSet,
     asked: LevelScan,
-    written: WrittenFiles,
+    written: WrittenListing,
   ): Promise<Run<FileRecord>> {
     const snapshot = currentOf(set);
     const request = isAtOrBelow(set.root, asked.root) ? asked : { ...asked, root: set.root };
-    const later = await this.#parts.writes.list(snapshot, { ...request, limit: PAGE_MAX_COUNT });
-    return written.over((scan) => this.#listNames(snapshot, scan), later, request);
+    return written.over(snapshot, (scan) => this.#listNames(snapshot, scan), request);
   }
 
   async #list(sets: SnapshotSets, request: ScanRequest): Promise<FilePage> {
     const { root, limit } = request;
     const place = snapshotPlaceOf(root);
     let unanswered: FilePage['unanswered'];
-    const cached = new WrittenFiles(this.#written.inCaches);
+    const cached = this.#written.listing({ isLoadedOnly: true });
     const { items, end } = await filledRun(async (after) => {
       if (place) return this.#ownRun(place, { root, after, limit });
       const runOf = (set: PublishedSet) => this.#liveRun(set, { root, after, limit }, cached);
@@ -381,7 +378,7 @@ export class SnapshotReader extends FileReader {
     }
     const sets = this.#shownAt(directory);
     const own = sets.at(directory);
-    const written = new WrittenFiles(this.#written.sourceFor(request));
+    const written = this.#written.listing(request);
     const gaps: ListingGap[] = [];
     let caveats: Caveats = {};
     for (let next = request; ;) {

@@ -39,6 +39,7 @@ import type { GuestHost } from '../../cluster/membership/guests/guest-host.ts';
 import { isJobActive } from '../../cluster/state/records/job-record.ts';
 import { isSpace } from '../../base/model/snapshots/snapshot-path.ts';
 import type { PinnedVersions } from './pinned-versions.ts';
+import { isFound } from '../../cluster/state/records/changes.ts';
 import { changesAt } from '../../cluster/state/records/change-search.ts';
 import { provedLoadOf } from '../../cluster/state/records/loaded-paths.ts';
 
@@ -147,7 +148,7 @@ export class VersionJudge {
     const { state, changes, rules } = this.#options;
     const afterChange = provedLoadOf(state.current, path)?.number ?? 0;
     const last = changesAt(changes.log, path).at(-1);
-    if (rules.isPinned(path) || (last ? !last.isSeen : rules.live.has(path))) return undefined;
+    if (rules.isPinned(path) || (last ? !isFound(last) : rules.live.has(path))) return undefined;
     if (last?.version === version && last.result?.file) return 'dead';
     return changes.isWrittenSince({ afterChange, submittedMs: Infinity }, path)
       ? 'alive'

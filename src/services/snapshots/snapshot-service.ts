@@ -24,7 +24,7 @@ import type { StepParts } from '../../write/snapshots/steps.ts';
 import { catchUp, type CatchUpOptions } from '../catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
-import type { LaterWrites } from '../../read/snapshots/written-files.ts';
+import type { LaterWrites } from '../../read/snapshots/later-writes.ts';
 import { liveRollbackWarning, stayingWritesOf, type StayingWrites } from './staying-writes.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { expiryWarnings, type Expiry } from '../../load/job/snapshots/snapshot-warnings.ts';

@@ -1,6 +1,6 @@
-/** Words what a rollback leaves as it is: the files that were written through peers since its snapshot. Pure. */
+/** Words what a rollback leaves as it is: the files that an earlier release has written on top of its snapshot. Pure. */
 import type { SnapshotStatus } from '../../contract/values.ts';
-import type { WrittenRun } from '../../read/snapshots/written-files.ts';
+import type { WrittenRun } from '../../read/snapshots/later-writes.ts';
 
 export type StayingWrites = Required<Pick<SnapshotStatus, 'written' | 'warning'>>;
 

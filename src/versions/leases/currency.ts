@@ -49,7 +49,7 @@ export class Currency {
   /** Starts at 0, and grows when the peer is cut off and again when that ends. `watchCutOff` reads it. */
   phase = 0;
   /** The peer was cut off, and has not been current since. */
-  isUnproven = false;
+  #isUnproven = false;
   readonly #options: CurrencyOptions;
   readonly #readers = new Set<Reader>();
   readonly #listeners: (() => void)[] = [];
@@ -63,7 +63,7 @@ export class Currency {
     this.#options = options;
     options.lease.onChange(() => {
       if (!this.#hasLease()) return;
-      this.isUnproven = false;
+      this.#isUnproven = false;
       this.#setCutOff(false);
       this.#release([...this.#readers].filter(({ isCovered }) => isCovered()));
       this.#proof?.onResponse();
@@ -102,7 +102,7 @@ export class Currency {
   serve<T>(read: () => Promise<T>, isCovered?: () => boolean): Promise<T> {
     const mayRefuse = this.#options.whenCutOff === 'refuse';
     const go = (): Promise<T> =>
-      mayRefuse && this.isUnproven ? Promise.reject(cutOffError()) : read();
+      mayRefuse && this.#isUnproven ? Promise.reject(cutOffError()) : read();
     return this.catchUp(isCovered)?.then(go) ?? go();
   }
 
@@ -134,15 +134,15 @@ export class Currency {
   async #run(): Promise<void> {
     this.#isRunning = true;
     for (let isSettled = false; !isSettled && !this.#isClosed;) {
-      if (this.isUnproven) this.#options.lease.want();
+      if (this.#isUnproven) this.#options.lease.want();
       const readers = [...this.#readers];
       const outcome = await this.#attempt(readers);
       if (outcome === 'current') {
         await this.#options.followed.follow();
-        this.isUnproven = false;
+        this.#isUnproven = false;
         this.#release(readers);
       } else if (outcome === 'alone' && !this.#hasLease()) {
-        this.isUnproven = true;
+        this.#isUnproven = true;
         this.#setCutOff(true);
         this.#release([...this.#readers]);
       }

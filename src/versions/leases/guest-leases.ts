@@ -34,11 +34,8 @@ export function shareLease(options: GuestLeasesOptions): void {
   call.handle(async (_, guest) => {
     lease.want();
     await pollUntil(clock, WAIT_MS, () => lease.leftMs > 0);
-    const { changed, open } = changes.unordered;
     const forMs = lease.leftMs;
-    // Guests are not told of writes that the log lacks, so they get no lease while there are any.
-    if (forMs <= 0 || changed.size + open.size > 0)
-      throw new RingloadError('no_leader', 'this peer has no lease to share');
+    if (forMs <= 0) throw new RingloadError('no_leader', 'this peer has no lease to share');
     host.noteLease(guest, forMs * (1 + DRIFT_MAX_SHARE));
     return { revision: changes.log.revision, forMs };
   });

@@ -5,15 +5,13 @@
  * the holder has applied it or the lease has run out. The holder counts the lease from before its request, by
  * its monotonic clock, so no delay and no pause can make it longer.
  *
- * A peer renews its lease while some store accepts writes, and for a while after each read. So an idle peer
- * whose stores are read-only sends no such requests.
+ * A peer renews its lease for a while after each read or write, so an idle peer sends no such requests.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
 import { type Call } from '../../base/calls/peer-call.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import type { FollowedMounts } from '../../stores/mounts.ts';
-import { isAtOrBelow } from '../../stores/path.ts';
 import type { LeaderLine } from './leader-line.ts';
 
 export const LEASE_MS = 2500;
@@ -43,27 +41,22 @@ export interface ReadLeaseOptions {
   readonly followed: Pick<FollowedMounts, 'areInForce'>;
   /** This peer tells the leader that it has applied a revision only when this has resolved too. */
   readonly afterApplied: () => Promise<unknown> | undefined;
-  /** The mounts on which this peer takes writes. */
-  readonly writableMounts: () => readonly string[];
   readonly clock: Clock;
 }
 
 export class ReadLease {
   /** True while the first request for a lease is under way, after a time without one. */
   isExpected = false;
-  /** Called when {@link mounts} has changed. */
-  onMounts: () => void = () => undefined;
   readonly #options: ReadLeaseOptions;
   readonly #closed = new AbortController();
   readonly #listeners: (() => void)[] = [];
-  #mounts: readonly string[] = [];
   #untilMs = -Infinity;
   #wantedUntilMs = -Infinity;
   #isRenewing = false;
   #dropCount = 0;
 
   constructor(options: ReadLeaseOptions) {
-    const { calls, changes, followed } = options;
+    const { calls, followed } = options;
     this.#options = options;
     calls.changesApplied.handle(async (revision) => {
       if (!(await this.#applied(revision, LEASE_MS))) return false;
@@ -71,18 +64,6 @@ export class ReadLease {
       await options.afterApplied();
       return true;
     });
-    let { mounts } = changes.log;
-    changes.onChange(() => {
-      if (mounts === changes.log.mounts) return;
-      ({ mounts } = changes.log);
-      this.takeMounts();
-    });
-    this.takeMounts();
-  }
-
-  /** The mounts that take writes, here or at another peer. */
-  get mounts(): readonly string[] {
-    return this.#mounts;
   }
 
   /** How much longer the lease lasts. Zero or less: there is none. */
@@ -95,23 +76,7 @@ export class ReadLease {
     this.#listeners.push(listener);
   }
 
-  /** The mount that contains the path, if it accepts writes. */
-  mountOf(path: string): string | undefined {
-    return this.#mounts.find((mount) => isAtOrBelow(mount, path));
-  }
-
-  /** Must be called after each change of this peer's mounts. */
-  takeMounts(): void {
-    const { changes, writableMounts } = this.#options;
-    // In reverse order an inner mount comes before the one around it.
-    const mounts = [...new Set([...writableMounts(), ...changes.log.mounts])].sort().reverse();
-    if (mounts.join('\n') === this.#mounts.join('\n')) return;
-    this.#mounts = mounts;
-    this.onMounts();
-    if (!this.#isRenewing) void this.#renewWhileNeeded();
-  }
-
-  /** Gets a lease and renews it for a while, even if no mount accepts writes. */
+  /** Gets a lease and renews it for a while. */
   want(): void {
     this.#wantedUntilMs = this.#options.clock.nowMs() + WANTED_MS;
     if (!this.#isRenewing) void this.#renewWhileNeeded();
@@ -132,7 +97,7 @@ export class ReadLease {
     const { clock, line } = this.#options;
     const { signal } = this.#closed;
     this.#isRenewing = this.isExpected = true;
-    while ((this.#mounts.length > 0 || clock.nowMs() < this.#wantedUntilMs) && !signal.aborted) {
+    while (clock.nowMs() < this.#wantedUntilMs && !signal.aborted) {
       const isRenewed = await line.ask((leader) => this.#renew(leader)).catch(() => false);
       this.isExpected = false;
       await sleep(clock, isRenewed ? RENEW_MS : RETRY_MS, signal).catch(() => undefined);
@@ -146,7 +111,7 @@ export class ReadLease {
     const { revision, forMs } = askHost
       ? await askHost(leader)
       : { revision: await calls.changesLease.ask(leader, null), forMs: LEASE_MS };
-    // A peer that lags waits here and asks for no further lease, because each lease would make writes wait
+    // A peer that lags waits here and asks for no further lease, because each lease would make changes wait
     // for it.
     if (!(await this.#applied(revision, CATCH_UP_MAX_MS))) return false;
     if (!(await followed.areInForce()) || dropCount !== this.#dropCount) return false;

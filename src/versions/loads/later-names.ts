@@ -1,12 +1,12 @@
 /** What the log of changes says about the names that were written since a load has listed them. */
 import {
+  fileAfter,
   isOfFiles,
   isWrittenAfter,
   type Change,
   type ChangeLog,
   type ChangeMark,
 } from '../../cluster/state/records/changes.ts';
-import { fileAfter } from '../../cluster/state/snapshots/later-write.ts';
 import { type ProvedRecord } from '../../cluster/state/records/loaded-paths.ts';
 import { comparePaths } from '../../stores/path.ts';
 import type { UfsObject } from '../../stores/under-store.ts';

@@ -1,23 +1,30 @@
-/** Brings the intents and changes of this peer into the log. A group is repeated until a leader takes it. */
+/**
+ * Brings the changes of this peer into the log, in their order. They travel in groups. One group is under way at a
+ * time, and is repeated until a leader takes it. All that comes meanwhile shares the next one.
+ */
 import { sleep, within, type Clock, type Timer } from '../../base/clock.ts';
-import { toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
-import type { ChangeGroup } from '../../cluster/state/records/changes.ts';
-import { ChangeGroups, type ChangeGroupsOptions, type Step } from './change-groups.ts';
+import type { ChangeDraft, ChangeGroup } from '../../cluster/state/records/changes.ts';
 import type { Currency } from '../../versions/leases/currency.ts';
 import type { LeaderLine } from '../../versions/leases/leader-line.ts';
 
+/** These keep a group below the largest command. */
+const GROUP_MAX_COUNT = 1000;
+const GROUP_MAX_CHARS = 100_000;
 const RETRY_MS = 50;
 const GIVEN_UP_RETRY_MS = 250;
 const TICK_MS = 250;
-/** How long a step waits at a peer that is not cut off. */
+/** How long a caller waits at a peer that is not cut off. */
 const WAIT_MAX_MS = 15_000;
-/** Steps that nobody waits for leave after this time, unless others take them along. */
-const RIDE_MS = 10;
 const CLOSE_MAX_MS = 500;
 
-export interface ChangeQueueOptions extends Pick<ChangeGroupsOptions, 'nextHead'> {
+/** Peers of 0.9.0 need these fields in each group: see `compat/old-intents.ts`. */
+const NO_INTENTS = { sequence: 0, mounts: [], begun: [], open: [], closed: [] } as const;
+
+export interface ChangeQueueOptions {
+  readonly sender: Omit<ChangeGroup, 'changes'>;
   readonly calls: { readonly changesAdd: Pick<Call<ChangeGroup>, 'ask'> };
   readonly line: LeaderLine;
   readonly currency: Pick<Currency, 'isCutOff' | 'check' | 'onChange'>;
@@ -25,73 +32,94 @@ export interface ChangeQueueOptions extends Pick<ChangeGroupsOptions, 'nextHead'
   readonly logger: Logger;
 }
 
+interface Group {
+  readonly changes: ChangeDraft[];
+  chars: number;
+  /** A leader may have it, so it takes no further changes. */
+  wasSent: boolean;
+  readonly ordered: PromiseWithResolvers<void>;
+}
+
 export class ChangeQueue {
   readonly #options: ChangeQueueOptions;
   readonly #closed = new AbortController();
-  readonly #groups: ChangeGroups;
+  /** The first one is under way. */
+  readonly #groups: Group[] = [];
   readonly #waiting = new Set<(isOrdered: boolean) => void>();
-  #lastLeft: Promise<void> = Promise.resolve();
+  #isSending = false;
   #hasGivenUp = false;
   #patience: Timer | undefined;
-  #ride: Timer | undefined;
 
   constructor(options: ChangeQueueOptions) {
     this.#options = options;
-    this.#groups = new ChangeGroups({ ...options, send: (take) => this.#send(take) });
     const waitAgain = (): void => {
       if (!this.#hasGivenUp || this.#closed.signal.aborted) return;
       this.#hasGivenUp = false;
-      if (!this.#groups.isEmpty) this.#bePatient();
+      if (this.#groups.length > 0) this.#bePatient();
     };
     options.line.onLeader = waitAgain;
     options.currency.onChange(waitAgain);
   }
 
+  /** The number of changes that no leader has taken yet. */
+  get count(): number {
+    return this.#groups.reduce((sum, { changes }) => sum + changes.length, 0);
+  }
+
   /**
-   * @returns true when the steps are committed and every current peer has applied them; false when this
+   * @returns true when the changes are committed and every current peer has applied them; false when this
    *   peer is cut off, or no leader has taken a group for a while. They are ordered later then.
    */
-  add(steps: readonly Step[]): Promise<boolean> {
-    return steps.length === 0 ? Promise.resolve(true) : this.#wait(this.addPatiently(steps));
+  add(changes: readonly ChangeDraft[]): Promise<boolean> {
+    return changes.length === 0 ? Promise.resolve(true) : this.#wait(this.addPatiently(changes));
   }
 
-  /** Resolves when the steps are ordered, however long that takes. */
-  addPatiently(steps: readonly Step[]): Promise<void> {
-    const ordered = this.#groups.add(steps);
-    this.#hurry();
-    return ordered;
+  /** Resolves when these changes and all earlier ones are ordered, however long that takes. */
+  addPatiently(changes: readonly ChangeDraft[]): Promise<void> {
+    let group = this.#openGroup();
+    for (const change of changes) {
+      group = this.#openGroup();
+      group.changes.push(change);
+      group.chars += JSON.stringify(change).length;
+    }
+    if (!this.#isSending) void this.#sendAll();
+    return group.ordered.promise;
   }
 
-  /** Leaves the steps to the next group. */
-  leave(steps: readonly Step[]): void {
-    this.#lastLeft = this.#groups.add(steps);
-    this.#ride ??= this.#options.clock.setTimer(RIDE_MS, () => this.#hurry());
+  /** Waits until every current peer has applied what was committed before the call. False: as in {@link add}. */
+  barrier(): Promise<boolean> {
+    return this.#wait(this.addPatiently([]));
   }
 
-  /** As {@link add}, for all steps that were left so far. */
-  flush(): Promise<boolean> {
-    this.#hurry();
-    return this.#wait(this.#lastLeft);
+  /** As {@link barrier}. @throws no_leader */
+  async untilApplied(): Promise<void> {
+    if (!(await this.barrier()))
+      throw new RingloadError('no_leader', 'no leader has told the peers of the change');
   }
 
-  /** Takes a step back, unless a leader may have it. */
-  withdraw(step: Step): boolean {
-    return this.#groups.withdraw(step);
-  }
-
-  /** An intent whose end is lost makes all peers ask the store until this one is back. */
   async close(): Promise<void> {
-    if (!this.#groups.isEmpty) await within(this.#options.clock, CLOSE_MAX_MS, this.flush());
+    const last = this.#groups.at(-1);
+    if (last) await within(this.#options.clock, CLOSE_MAX_MS, this.#wait(last.ordered.promise));
     this.#closed.abort();
-    this.#groups.close();
-    this.#ride?.cancel();
     this.#giveUp();
   }
 
-  #hurry(): void {
-    this.#ride?.cancel();
-    this.#ride = undefined;
-    this.#groups.send();
+  #openGroup(): Group {
+    const last = this.#groups.at(-1);
+    const isOpen =
+      last &&
+      !last.wasSent &&
+      last.changes.length < GROUP_MAX_COUNT &&
+      last.chars < GROUP_MAX_CHARS;
+    if (isOpen) return last;
+    const group: Group = {
+      changes: [],
+      chars: 0,
+      wasSent: false,
+      ordered: Promise.withResolvers(),
+    };
+    this.#groups.push(group);
+    return group;
   }
 
   #wait(ordered: Promise<void>): Promise<boolean> {
@@ -105,12 +133,26 @@ export class ChangeQueue {
     });
   }
 
-  async #send(take: () => ChangeGroup): Promise<boolean> {
-    const { calls, line, clock, logger } = this.#options;
+  async #sendAll(): Promise<void> {
+    this.#isSending = true;
+    for (let group; (group = this.#groups[0]) && !this.#closed.signal.aborted;) {
+      if (!(await this.#send(group))) continue;
+      this.#groups.shift();
+      group.ordered.resolve();
+    }
+    this.#isSending = false;
+  }
+
+  /** False: the group has to be sent again. */
+  async #send(group: Group): Promise<boolean> {
+    const { sender, calls, line, clock, logger } = this.#options;
     const { signal } = this.#closed;
     if (!this.#patience && !this.#hasGivenUp) this.#bePatient();
     try {
-      await line.ask((leader) => calls.changesAdd.ask(leader, take()));
+      await line.ask((leader) => {
+        group.wasSent = true;
+        return calls.changesAdd.ask(leader, { ...sender, ...NO_INTENTS, changes: group.changes });
+      });
     } catch (thrown) {
       logger.debug('changes are not ordered yet', { reason: toRingloadError(thrown).message });
       const delayMs = this.#hasGivenUp ? GIVEN_UP_RETRY_MS : RETRY_MS;
@@ -134,8 +176,7 @@ export class ChangeQueue {
         this.#bePatient(totalMs);
         return;
       }
-      if (currency.isCutOff)
-        logger.warn('no leader orders writes: only the peers in reach learn of them at once');
+      logger.warn('no leader takes the changes of this peer: the others learn of them later');
       this.#giveUp();
     });
   }

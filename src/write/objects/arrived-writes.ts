@@ -29,7 +29,7 @@ export function arrivedAt(writes: Writes, atMs: number, gone: StopSignal): Write
 
 export function refusingAbandoned(
   pauses: Pick<Pauses, 'requireNoneSince' | 'untilAwake'>,
-  begin: WriteNotices['begin'],
+  { begin, end }: Omit<WriteNotices, 'requireWanted'>,
 ): WriteNotices {
   const requireWanted = async (arrival: Arrival | undefined): Promise<void> => {
     if (!arrival) return;
@@ -43,14 +43,11 @@ export function refusingAbandoned(
   };
   return {
     requireWanted,
-    begin: async (paths, kind, arrival) => {
+    begin: async (paths, arrival) => {
       await requireWanted(arrival);
-      const notice = await begin(paths, kind);
-      await requireWanted(arrival).catch(async (thrown: unknown) => {
-        await notice.end(false);
-        throw thrown;
-      });
-      return notice;
+      await begin(paths, arrival);
+      await requireWanted(arrival);
     },
+    end,
   };
 }

@@ -1,7 +1,7 @@
 /**
  * The writes of all protocols. They go to the under store of a mount that takes writes, with the
- * credentials of the mount. The log of changes has a write before the store is touched, so no peer serves
- * the old version of a path once the write has returned.
+ * credentials of the mount. That store is live, so no peer serves the old version of a path once the
+ * store has the write. The log of changes learns of it afterwards (`write-log.ts`).
  *
  * Small bodies are read into memory; larger ones are streamed to the under store. The store cannot
  * complete an object whose body differs from what the client declared: see `payload.ts`.
@@ -23,7 +23,7 @@ import type {
 import { kindOf } from '../../stores/table.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import { leftUntouched } from '../../stores/write-outcome.ts';
-import type { WriteNotice, WriteOrder } from '../changes/write-order.ts';
+import type { WriteKind } from '../../cluster/state/records/changes.ts';
 import {
   copyBytes,
   findSource,
@@ -39,18 +39,18 @@ import { isAfterPause, refusal } from './refusals.ts';
 import { attributeFields, checksumField, conditionFields, optionalField } from './store-fields.ts';
 import { writerFor } from './write-rights.ts';
 import { WriteThrough, type WriteKeeper } from './write-through.ts';
-import type { LeftFiles } from '../changes/write-results.ts';
-import { etagOf, OBJECT_MAX_BYTES } from './writes.ts';
+import { OBJECT_MAX_BYTES } from './writes.ts';
 import type * as W from './writes.ts';
 
-/** The log of changes, as a write uses it. */
+/** What a write needs of the cluster. */
 export interface WriteNotices {
   /** Resolves when the store may be touched. @throws as `requireWanted` */
-  begin(paths: readonly string[], kind: NoticeKind, arrival?: W.Arrival): Promise<WriteNotice>;
+  begin(paths: readonly string[], arrival: W.Arrival | undefined): Promise<void>;
+  /** The store may have changed these paths. As `WriteLog.add`. */
+  end(paths: readonly string[], kind: WriteKind): Promise<void>;
   /** Before each request to the store. @throws peer_paused; a refusal if the client has left */
   requireWanted(arrival: W.Arrival | undefined): Promise<void>;
 }
-export type NoticeKind = Parameters<WriteOrder['begin']>[1];
 
 export interface ObjectWritesOptions extends PayloadTools, SourceParts {
   /** Absent: no bytes are kept. */
@@ -73,15 +73,6 @@ type Bytes = Pick<PutRequest, 'body' | 'sizeBytes'>;
 
 /** @param seenVersion as {@link PutRequest} has it */
 type Attributed<T> = (fields: readonly WriteField[], seenVersion?: string | null) => Promise<T>;
-
-/** What a change does to the names of the store. */
-interface Effect<Result> extends W.ByPrincipal {
-  readonly kind: NoticeKind;
-  /** Those of several paths that the store has left as they were. */
-  readonly untouched?: ReadonlySet<string>;
-  /** Is called when the store has confirmed the change. */
-  readonly leaves?: (result: Result) => LeftFiles;
-}
 
 export class ObjectWrites implements W.Writes {
   readonly #options: ObjectWritesOptions;
@@ -106,7 +97,7 @@ export class ObjectWrites implements W.Writes {
     const signal = this.#signalOf(options);
     if (directory !== undefined) {
       const make = () => writer.put({ path, ...NO_BYTES, fields: [] }, signal);
-      return this.#noticed([directory], { ...options, kind: 'write' }, make);
+      return this.#noticed([directory], 'write', options, make);
     }
     const uploads = part && uploadsOf(writer);
     const fields = optionalField('content-md5', body.md5);
@@ -125,7 +116,7 @@ export class ObjectWrites implements W.Writes {
     if (!part && payload.checksum) fields.push(checksumField(payload.checksum));
     const store = (body: Bytes['body']): Promise<W.Written> => {
       const request = { path, sizeBytes, body, fields };
-      if (uploads) return asPart(uploads.putPart({ ...request, ...part, etagSeed }, signal));
+      if (uploads) return uploads.putPart({ ...request, ...part, etagSeed }, signal);
       const put = () =>
         this.#withAttributes(path, options, (attributes, seenVersion) =>
           writer.put({ ...request, fields: [...attributes, ...fields], seenVersion }, signal),
@@ -133,11 +124,8 @@ export class ObjectWrites implements W.Writes {
       // One look at the old object serves for what is inherited, and for the comparison of a condition.
       const change = () => (inherits ? writer.inTurn?.(path, put) : undefined) ?? put();
       // If a body fails a check, its last piece is never sent, so the store has not changed.
-      return this.#noticed(
-        [path],
-        writeOf(options, path, sizeBytes),
-        change,
-        () => payload.isComplete,
+      return this.#noticed([path], 'write', options, change, () =>
+        payload.isComplete ? [path] : [],
       );
     };
     const written = await this.#through(path, options).withBody({ body: bytes, sizeBytes }, store);
@@ -161,9 +149,7 @@ export class ObjectWrites implements W.Writes {
       ? partWays({ path, writer, uploads: uploadsOf(writer) }, part, signal)
       : objectWays({ path, writer }, { store, source }, options, signal);
     const copy = () => copyBytes(store, { ...source, range }, ways, signal);
-    const written = await (part
-      ? asPart(copy())
-      : this.#noticed([path], writeOf(options, path, source.sizeBytes), copy));
+    const written = await (part ? copy() : this.#noticed([path], 'write', options, copy));
     const content = { kind: 'copy', path: source.path, version: source.version, range } as const;
     const mtimeMs = written.mtimeMs ?? this.#options.clock.wallMs();
     return this.#through(path, options).stored(content, { ...written, mtimeMs });
@@ -173,9 +159,8 @@ export class ObjectWrites implements W.Writes {
     const { ifMatch } = options;
     const directory = directoryOf(path);
     const writer = this.#writerOf(directory ?? path, options);
-    const deletion = deletionOf(options, () => [path]);
     const signal = this.#signalOf(options);
-    return this.#noticed([directory ?? path], deletion, async () => {
+    return this.#noticed([directory ?? path], 'delete', options, async () => {
       if (ifMatch === undefined || directory !== undefined) return writer.delete(path, signal);
       const isWanted = ({ version }: UfsObject): boolean =>
         ['*', version, `"${version}"`].includes(ifMatch);
@@ -213,17 +198,11 @@ export class ObjectWrites implements W.Writes {
         if (!paused) await remove(each);
       });
       if (paused) throw paused;
-      return {};
     };
-    const mayHaveChanged = (): boolean => untouched.size < writers.size;
-    const deletion: Effect<unknown> = {
-      ...deletionOf(options, () => paths.filter((path) => !errors.has(path))),
-      untouched,
-    };
-    const isOrdered =
-      writers.size === 0 ||
-      (await this.#noticed([...writers.keys()], deletion, removeAll, mayHaveChanged)).isOrdered;
-    return { errors: paths.map((path) => errors.get(path)), isOrdered };
+    const all = [...writers.keys()];
+    const touched = (): string[] => all.filter((path) => !untouched.has(path));
+    if (all.length > 0) await this.#noticed(all, 'delete', options, removeAll, touched);
+    return { errors: paths.map((path) => errors.get(path)) };
   }
 
   async beginUpload(path: string, options: W.BeginOptions): Promise<string> {
@@ -247,7 +226,7 @@ export class ObjectWrites implements W.Writes {
       ...(await checkObjectChecksum({ checksum, parts, listed, newSum: this.#options.newSum })),
     ];
     const onHead = (head: WriteResponse): void => onFields?.(head.fields);
-    const written = await this.#noticed([path], writeOf(options, path), () =>
+    const written = await this.#noticed([path], 'write', options, () =>
       uploads.complete({ path, uploadId, parts, fields, onHead }, this.#signalOf(options)),
     );
     return this.#through(path, options).stored({ kind: 'parts', uploadId, parts }, written);
@@ -295,49 +274,33 @@ export class ObjectWrites implements W.Writes {
   }
 
   /**
-   * Changes the store, and tells the log before and after.
-   * @param mayHaveChanged is asked when `change` has ended
-   * @throws the error of the change, after no peer serves the version that it may have replaced
+   * Changes the store, and tells the log. A change whose outcome is unknown counts as made.
+   * @param touched gives the paths that may have changed, when `change` has ended
    */
-  async #noticed<T extends object>(
+  async #noticed<T>(
     paths: readonly string[],
-    { kind, arrival, untouched, leaves }: Effect<NoInfer<T>>,
+    kind: WriteKind,
+    { arrival }: W.ByPrincipal,
     change: () => Promise<T>,
-    mayHaveChanged: () => boolean = () => true,
-  ): Promise<T & W.Ordered> {
-    const notice = await this.#options.notices.begin(paths, kind, arrival);
+    touched = (): readonly string[] => paths,
+  ): Promise<T> {
+    const { notices } = this.#options;
+    await notices.begin(paths, arrival);
     let result: T;
     try {
       result = await change();
     } catch (thrown) {
-      await notice.end(mayHaveChanged() && !leftUntouched(thrown), untouched);
+      if (!leftUntouched(thrown)) await notices.end(touched(), kind);
       throw thrown;
     }
-    return {
-      ...result,
-      isOrdered: await notice.end(mayHaveChanged() && (leaves?.(result) ?? true), untouched),
-    };
+    await notices.end(touched(), kind);
+    return result;
   }
 }
 
 /** A file system has no path for `name/`, the key that stands for a directory. Undefined for all others. */
 export function directoryOf(path: string): string | undefined {
   return path.endsWith('/') && kindOf(path)?.isDirectory === true ? path.slice(0, -1) : undefined;
-}
-
-function writeOf(by: W.ByPrincipal, path: string, sizeBytes?: number): Effect<WriteResponse> {
-  const leaves = (written: WriteResponse): LeftFiles =>
-    new Map([[path, { sizeBytes, etag: etagOf(written), mtimeMs: written.mtimeMs }]]);
-  return { ...by, kind: 'write', leaves };
-}
-
-function deletionOf(by: W.ByPrincipal, deleted: () => readonly string[]): Effect<unknown> {
-  return { ...by, kind: 'delete', leaves: () => new Map(deleted().map((path) => [path, null])) };
-}
-
-/** A part changes no object, so there is nothing to order. */
-async function asPart(writing: Promise<WriteResponse>): Promise<W.Written> {
-  return { ...(await writing), isOrdered: true };
 }
 
 function uploadsOf({ uploads }: StoreWriter): UploadWriter {

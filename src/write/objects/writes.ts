@@ -123,12 +123,7 @@ export interface PartsOptions extends ByPrincipal {
   readonly limit: number;
 }
 
-export interface Ordered {
-  /** False: there was no quorum, so peers out of reach may serve the old state for a while. */
-  readonly isOrdered: boolean;
-}
-
-export interface Written extends Ordered {
+export interface Written {
   /** What the store has said about the object or part, with its `etag`. */
   readonly fields: readonly WriteField[];
   /** Absent if the store has not named it. */
@@ -137,7 +132,7 @@ export interface Written extends Ordered {
   readonly checksum?: Checksum | undefined;
 }
 
-export interface Deleted extends Ordered {
+export interface Deleted {
   /** For each path in turn. Undefined: it is deleted. */
   readonly errors: readonly (WireError | undefined)[];
 }
@@ -154,7 +149,6 @@ export interface Writes {
   /** @param source from {@link findSource}. No other version is copied. */
   copy(path: string, source: UfsObject, options: CopyOptions): Promise<Written>;
   delete(path: string, options: DeleteOptions): Promise<Written>;
-  /** They are one change in the log. */
   deleteAll(paths: readonly string[], options: ByPrincipal): Promise<Deleted>;
   /** @returns the id of an upload in parts. Only its completion changes the object. */
   beginUpload(path: string, options: BeginOptions): Promise<string>;

@@ -13,7 +13,7 @@ import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts'
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import { comparePaths } from '../../stores/path.ts';
 import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
-import type { WriteOrder } from '../changes/write-order.ts';
+import type { ChangeQueue } from '../changes/change-queue.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import {
   updateOtherHolders,
@@ -34,7 +34,7 @@ export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement
   readonly ring: { readPlacement(): Owners };
   readonly state: { readonly current: ClusterState };
   readonly catalog: FileCatalog;
-  readonly writes: Pick<WriteOrder, 'order'>;
+  readonly queue: Pick<ChangeQueue, 'add'>;
   readonly cache: Pick<SegmentCache, 'retire'>;
   readonly readers: Pick<FileReader, 'forget' | 'readThroughBelow'>;
 }
@@ -65,8 +65,8 @@ export class RemovalLink implements Caches {
   }
 
   async remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void> {
-    const { calls, ring, writes } = this.#options;
-    await writes.order(records.map(({ path, version }) => ({ kind: 'removal', path, version })));
+    const { calls, ring, queue } = this.#options;
+    await queue.add(records.map(({ path, version }) => ({ kind: 'removal', path, version })));
     // The change brings no segments, and tells nobody when they are gone.
     const { members, isReachable } = ring.readPlacement();
     for (const peer of this.unreachable()) unreached.add(peer);

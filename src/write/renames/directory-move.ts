@@ -14,7 +14,7 @@ import { errorFields, invalidArgument, RingloadError, toRingloadError } from '..
 import type { Listed, Rename, RenameRecord } from '../../cluster/state/records/renames.ts';
 import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 import { browseStore } from '../../stores/browse.ts';
-import { NO_BYTES } from '../../stores/copy-object.ts';
+import { deleteVersion, NO_BYTES } from '../../stores/copy-object.ts';
 import { directoryTimeOf, keptTimeField, TIME_STEP_MS } from '../../stores/directory-time.ts';
 import { PATH_MAX_BYTES, utf8Length } from '../../stores/path.ts';
 import { kindOf } from '../../stores/table.ts';
@@ -30,12 +30,10 @@ import {
   type MoveParts,
   type Request,
 } from './move.ts';
-import { versionIn } from '../changes/write-results.ts';
-import { etagOf } from '../objects/writes.ts';
 
 /** Files and directories of one rename. Each is two changes in the log. */
 export const RENAME_MAX_COUNT = 10_000;
-/** Files that share one intent. */
+/** Files of which the log is told at once. */
 const BATCH_COUNT = 256;
 /** How long one request is repeated while the store is away. */
 const PATIENCE_MS = 3_600_000;
@@ -109,6 +107,9 @@ export class DirectoryMove extends Move {
   async run(): Promise<void> {
     const listed = this.#listed;
     if (!listed) throw interrupted('its peer was lost, and no other one knows its files');
+    await this.#withQuorum(() => this.parts.queue.barrier());
+    // Serving threads do not pass the gate, so they have to forget files that the target once had.
+    await this.#forgetCached(this.rename.target);
     const tree = this.#firstTree ?? (await this.#unchanged(listed));
     if (!(await this.#renameAtOnce(tree, listed))) {
       const copied = await this.#copyAll(tree);
@@ -116,16 +117,16 @@ export class DirectoryMove extends Move {
       await this.#deleteFiles(copied);
       await this.#deleteDirectories(this.#isLate ? await this.#unchanged(listed) : tree);
     }
-    // The caches may have files that the store had dropped. A change of their names makes the peers look them up.
-    await this.ask(async () => {
-      for await (const paths of this.parts.cachedBelow(this.rename.source))
-        await this.#each(
-          paths,
-          (path) => path,
-          () => Promise.resolve(),
-        );
-    });
+    await this.#forgetCached(this.rename.source);
     if (this.#isLate) await this.#requireAllArrived(listed);
+  }
+
+  /** The caches may have files that the store has dropped. A change of their names makes the peers forget them. */
+  #forgetCached(directory: string): Promise<void> {
+    const { cachedBelow, writes } = this.parts;
+    return this.ask(async () => {
+      for await (const paths of cachedBelow(directory)) await writes.add(paths, 'rename');
+    });
   }
 
   /** @throws partially_failed */
@@ -181,10 +182,9 @@ export class DirectoryMove extends Move {
     const mark = async (path: string): Promise<void> => {
       const mtimeMs = times.get(path);
       const fields = mtimeMs === undefined ? [] : [keptTimeField(mtimeMs)];
-      const written = await this.change(({ writer }, checked) =>
+      await this.change(({ writer }, checked) =>
         writer.put({ path, ...NO_BYTES, fields }, checked),
       );
-      this.left.set(path, { sizeBytes: 0, etag: etagOf(written) });
     };
     try {
       await this.#each(files, ({ path }) => this.moved(path), copy);
@@ -197,7 +197,7 @@ export class DirectoryMove extends Move {
       if (this.#isLate || signal.aborted) throw thrown;
       this.#copies.clear();
       const made = [...copies].map(([{ path }, etag]) => {
-        return { path: this.moved(path), version: versionIn(etag) };
+        return { path: this.moved(path), version: etag.replace(/^"(.*)"$/, '$1') };
       });
       const places = directories.map((path) => this.moved(path));
       await this.#deleteFiles(made)
@@ -260,7 +260,7 @@ export class DirectoryMove extends Move {
         const { signal } = this.parts;
         const now = this.#isLate && (await store.stat(file.path, signal).catch(unlessOutdated));
         const isNewer = now && now.mtimeMs - (file.mtimeMs ?? -Infinity) >= TIME_ERROR_MS;
-        return isNewer !== true && this.remove(store, file, await this.changeSignal());
+        return isNewer !== true && deleteVersion(store, file, await this.changeSignal());
       });
       if (isGone) return;
       this.parts.logger.warn('a file was replaced in the store during a rename, and stays', {
@@ -279,7 +279,6 @@ export class DirectoryMove extends Move {
         await allOf(level, (path) =>
           this.change(({ writer }, signal) => writer.delete(path, signal)),
         );
-        for (const path of level) this.left.set(path, null);
       }
     });
   }

@@ -10,6 +10,7 @@
  */
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
+import { deleteVersion } from '../../stores/copy-object.ts';
 import type { UnderStore } from '../../stores/under-store.ts';
 import { interrupted, isOutdated, Move } from './move.ts';
 import type { CheckedFile, Request } from './move.ts';
@@ -35,10 +36,11 @@ export class FileMove extends Move {
     const { source, target } = this.rename;
     const { checked } = this.parts;
     if (!checked || !('file' in checked)) throw interrupted('its peer or its quorum was lost');
+    if (!(await this.parts.queue.barrier())) throw interrupted('its quorum was lost');
+    const { file, described } = checked;
+    const replaced = await this.stat(target);
+    if (this.parts.isExclusive && replaced) throw this.#overtaken();
     await this.noticed([source, target], async () => {
-      const { file, described } = checked;
-      const replaced = await this.stat(target);
-      if (this.parts.isExclusive && replaced) throw this.#overtaken();
       const facts = { over: replaced?.version, isOverSeen: true, described };
       await this.copy(file, facts).catch(async (thrown: unknown) => {
         if (!isOutdated(thrown) || (await this.stat(target))?.version === replaced?.version)
@@ -46,7 +48,7 @@ export class FileMove extends Move {
         throw this.#overtaken();
       });
       await this.confirm();
-      await this.change((store, signal) => this.remove(store, file, signal));
+      await this.change((store, signal) => deleteVersion(store, file, signal));
     });
   }
 
@@ -70,7 +72,6 @@ export class FileMove extends Move {
   #overtaken(): RingloadError {
     const { target } = this.rename;
     if (!this.parts.isExclusive) return interrupted(`${target} was written or deleted meanwhile`);
-    this.untouched.add(target);
     return new RingloadError('conflict', `${target} exists`);
   }
 }

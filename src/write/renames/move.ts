@@ -10,11 +10,10 @@ import type { Logger } from '../../base/logger.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import type { StoredWrite } from '../objects/kept-writes.ts';
 import { checkedSignal } from '../../stores/change-checks.ts';
-import { deleteVersion } from '../../stores/copy-object.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import type { DescribedObject, UfsObject, UnderStore } from '../../stores/under-store.ts';
-import type { WriteOrder } from '../changes/write-order.ts';
-import type { LeftFile } from '../changes/write-results.ts';
+import type { ChangeQueue } from '../changes/change-queue.ts';
+import type { WriteLog } from '../write-log.ts';
 import type { Pauses } from '../once/pauses.ts';
 import type { Tree } from './listed-tree.ts';
 import type { ByteWork, CopiedFile, CopyFacts } from './byte-work.ts';
@@ -40,7 +39,8 @@ export interface MoveParts {
   readonly pauses: Pick<Pauses, 'requireNoneSince'>;
   /** The paths of the cached files below a directory, page by page. */
   readonly cachedBelow: (directory: string) => AsyncIterable<readonly string[]>;
-  readonly writes: Pick<WriteOrder, 'begin'>;
+  readonly writes: Pick<WriteLog, 'add'>;
+  readonly queue: Pick<ChangeQueue, 'barrier'>;
   /** Whether the rename is still this attempt's at some time after the call. False without a quorum. */
   readonly confirm: () => Promise<boolean>;
   /** See `waiting-clients.ts`. */
@@ -70,10 +70,6 @@ export abstract class Move {
   readonly versions: NewVersion[] = [];
   /** Those that have arrived under their new names. */
   readonly files: StoredWrite[] = [];
-  /** What the store has confirmed since the last notice began. */
-  protected readonly left = new Map<string, LeftFile>();
-  /** The paths that it has left as they were, if readers are to go on as before. */
-  protected readonly untouched = new Set<string>();
   protected readonly rename: Rename;
   protected readonly parts: MoveParts;
 
@@ -127,30 +123,17 @@ export abstract class Move {
     return etag;
   }
 
-  /** A part of a {@link Change}. @returns false if the store has another version */
-  protected async remove(
-    store: WritableStore,
-    file: Pick<UfsObject, 'path' | 'version'>,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const isDeleted = await deleteVersion(store, file, signal);
-    if (isDeleted) this.left.set(file.path, null);
-    return isDeleted;
-  }
-
+  /** Makes the change, and then tells the log of its paths, also if it has failed. */
   protected async noticed<T>(paths: readonly string[], change: () => Promise<T>): Promise<T> {
-    const notice = await this.parts.writes.begin(paths, 'rename');
-    this.left.clear();
+    await this.confirm();
     try {
-      await this.confirm();
       return await change();
     } finally {
-      await notice.end(this.left, this.untouched);
+      await this.parts.writes.add(paths, 'rename');
     }
   }
 
-  protected arrived({ path, version, sizeBytes }: CopiedFile, etag: string): void {
-    this.left.set(this.moved(path), { sizeBytes, etag });
+  protected arrived({ path, version }: CopiedFile, etag: string): void {
     this.files.push({ path: this.moved(path), etag, content: { kind: 'copy', path, version } });
     if (etag !== `"${version}"`) this.versions.push({ path: this.moved(path), version, etag });
   }

@@ -3,8 +3,8 @@
  * until it has ended. A client that has waited for some seconds is told to try again, and whether the rename
  * makes progress. The rename of a file holds up only writes to its two names.
  *
- * A runner orders its first intent before it touches the store, and every current peer has applied that
- * entry and so the one that has opened the rename.
+ * Before a runner touches the store, it waits until every current peer has applied the entry that has opened the
+ * rename. Any other peer catches up before it reads or writes, unless it is cut off.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import { type Clock, sleep } from '../../base/clock.ts';

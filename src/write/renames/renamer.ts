@@ -47,7 +47,7 @@ import { isPrincipal } from '../../cluster/state/shares.ts';
 
 export interface RenamerOptions extends Pick<
   MoveParts,
-  'writes' | 'bytes' | 'cachedBelow' | 'pauses'
+  'writes' | 'queue' | 'bytes' | 'cachedBelow' | 'pauses'
 > {
   readonly runner: Runner;
   readonly state: { readonly current: ClusterState; onChange(listener: () => void): () => void };
@@ -267,7 +267,7 @@ export class Renamer {
   }
 
   async #run(renameRecord: RenameRecord, signal: AbortSignal): Promise<void> {
-    const { writes, bytes, cachedBelow, pauses, catchUp, clock, logger } = this.#options;
+    const { writes, queue, bytes, cachedBelow, pauses, catchUp, clock, logger } = this.#options;
     const { id, source, target, version, number, attempt } = renameRecord;
     // A newer attempt in the state aborts the signal.
     const confirm = async (): Promise<boolean> => {
@@ -286,6 +286,7 @@ export class Renamer {
       isExclusive,
       store,
       writes,
+      queue,
       bytes,
       cachedBelow,
       confirm,

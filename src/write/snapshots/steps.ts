@@ -2,8 +2,8 @@
  * Makes a change of the current snapshot one step for all peers: who has seen the state after it never
  * gets the state before it from a peer that is not cut off.
  *
- * A step has an intent, as a write has: its announcement. It is committed only when every holder of a lease
- * has applied that. So a peer with a lease and no open step knows all steps, and any other one catches up
+ * A step is first announced, and is committed only when every holder of a lease has applied the announcement.
+ * So a peer with a lease and no open step knows all steps, and any other one catches up
  * for each read of a root.
  *
  * A versioned path is served without a lease. So a removal is acknowledged only when the holders of leases
@@ -13,14 +13,14 @@ import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
-import type { WriteOrder } from '../changes/write-order.ts';
+import type { ChangeQueue } from '../changes/change-queue.ts';
 import type { ReadLease } from '../../versions/leases/read-lease.ts';
 
 export interface StepsOptions {
   readonly state: () => Pick<ClusterState, 'snapshotSteps' | 'changes'>;
   readonly calls: { readonly changesApplied: Call<number, boolean> };
   readonly reachable: () => readonly PeerId[];
-  readonly writes: Pick<WriteOrder, 'untilApplied'>;
+  readonly queue: Pick<ChangeQueue, 'untilApplied'>;
   readonly lease: Pick<ReadLease, 'leftMs'>;
 }
 
@@ -38,19 +38,19 @@ export interface StepParts {
   ) => Promise<unknown>;
 }
 
-export function openSteps({ state, calls, reachable, writes, lease }: StepsOptions): StepParts {
+export function openSteps({ state, calls, reachable, queue, lease }: StepsOptions): StepParts {
   const knownForMs = (): number =>
     state().snapshotSteps.some(({ isOpen }) => isOpen) ? 0 : lease.leftMs;
   const untilAllKnow = async (): Promise<void> => {
     const nextRevision = state().changes.revision + 1;
-    await writes.untilApplied();
+    await queue.untilApplied();
     await calls.changesApplied.askAll(reachable(), nextRevision);
   };
   return {
     knownForMs,
     take: async (commit, name, step) => {
       await commit({ kind: 'snapshot.announce', name });
-      await writes.untilApplied();
+      await queue.untilApplied();
       const result = await commit({ ...step, step: name });
       // The removal stands, even if its leader is lost before the others know of it.
       if (step.kind === 'snapshot.remove') await untilAllKnow().catch(() => undefined);

@@ -8,7 +8,7 @@ import type { CommandOf, SubmitResult } from '../../../src/cluster/state/command
 import { StoreStates } from '../../../src/cache/evidence/store-states.ts';
 import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
 import { Restorer } from '../../../src/retention/snapshots/restorer.ts';
-import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
+import { SnapshotWrites } from '../../../src/compat/later-writes/snapshot-writes.ts';
 import { PLANTED_BUGS, replaced } from '../../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../../sim/model/draw.ts';
 import { BUCKET, overlaps, type Load, type Run, type Step } from '../../sim/model/manual/steps.ts';

@@ -70,7 +70,6 @@ test.serial(
     await write(writer, 'paused/more', 'new');
     other.resume();
     t.deepEqual(await reading, ['new']);
-    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 0);
   },
 );
 

@@ -20,14 +20,13 @@ export async function oldFiles(folder: string, name: string, count: number): Pro
 
 /**
  * Deletes the file if the text is {@link GONE}.
- * @returns the headers of the response @throws unless the peer acknowledges it
+ * @throws unless the peer acknowledges it
  */
-export async function write({ s3Url }: Peer, key: string, text: string): Promise<Headers> {
+export async function write({ s3Url }: Peer, key: string, text: string): Promise<void> {
   const request = text === GONE ? { method: 'DELETE' } : { method: 'PUT', body: text };
   const response = await sendChange(`${s3Url}/data/${key}`, request);
   const body = await response.text();
   if (!response.ok) throw new Error(`write ${key}: ${String(response.status)} ${body}`);
-  return response.headers;
 }
 
 export async function read({ s3Url }: Peer, key: string): Promise<string> {

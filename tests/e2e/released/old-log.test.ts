@@ -1,9 +1,12 @@
-/** This version numbers a log of format 6 as the previous release does. */
+/** This version numbers a log of format 6, and applies the writes of earlier releases, as the previous release does. */
 import { jobId, peerId } from '../../../src/base/ids.ts';
 import { randomInt, SeededRandom } from '../../../src/base/random.ts';
 import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
-import { startsOf } from '../../../src/cluster/state/cluster-format.ts';
+import { PREVIOUS_RELEASE, startsOf } from '../../../src/cluster/state/cluster-format.ts';
 import { serializeState, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
+import type { Change } from '../../../src/cluster/state/records/changes.ts';
+import type { Write } from '../../../src/compat/later-writes/later-write.ts';
+import { writersOf, type IntentGroup } from '../../../src/compat/old-intents.ts';
 import { OLD_RULES } from '../../../src/compat/old-log.ts';
 import { World } from '../../unit/cluster/state/support.ts';
 import { requires } from '../../support/requires.ts';
@@ -12,14 +15,14 @@ import { missingFor, PREVIOUS, previousParts } from './releases.ts';
 
 /** What peers tell each other, or decide by. */
 function numbersOf({ changes, lastFree, frees, jobs, snapshots }: ClusterState) {
-  const { revision, last, recent, marks, mounts, writers } = changes;
+  const { revision, last, recent, marks, mounts } = changes;
   return {
     ...{ revision, last, mounts, lastFree, frees, jobs, snapshots: [...snapshots] },
-    recent: recent.map(({ path, number, loadMs, afterSnapshot }) => {
+    recent: recent.map(({ path, number, loadMs, afterSnapshot }: Change & Write) => {
       return { path, number, loadMs, afterSnapshot };
     }),
     marks: marks.map(({ path, number, isDeep }) => ({ path, number, isDeep })),
-    writers: writers.map(({ id, sequence, intents }) => ({ id, sequence, intents })),
+    writers: writersOf({ changes }).map(({ id, sequence, intents }) => ({ id, sequence, intents })),
   };
 }
 
@@ -96,5 +99,61 @@ requires(missingFor(PREVIOUS))(
     t.deepEqual(numbersOf(current.current), numbersOf(released.current));
     const { changes, lastFree, lastSnapshot } = current.current;
     t.true(changes.last > 100 && lastFree > 50 && lastSnapshot > 10);
+  },
+);
+
+/** Some groups are large, so that the log folds. Those with `isSeen` are as this version sends them. */
+function drawGroup(
+  { writer, generation, sequence, begun, open, mounts }: IntentGroup,
+  random: SeededRandom,
+): object {
+  const path = begun[0]!.paths[0]!;
+  const seen = random.next() < 0.3 && { isSeen: true };
+  const count = random.next() < 0.1 ? 7000 : 1;
+  const changes = [
+    ...Array.from({ length: count }, (_, at) => ({
+      kind: 'write',
+      path: `${path}-${at % 50}`,
+      ...seen,
+    })),
+    ...(random.next() < 0.1 ? [{ kind: 'write', path, isDeep: true }] : []),
+  ];
+  return {
+    kind: 'changes.add',
+    writer,
+    generation,
+    sequence,
+    begun,
+    open,
+    closed: [],
+    mounts,
+    changes,
+  };
+}
+
+requires(missingFor(PREVIOUS))(
+  `old log: both versions keep the same intents, and the same writes on top of snapshots (seed ${SEED})`,
+  async (t) => {
+    const world = new World().found('p1', 'p2');
+    const random = new SeededRandom(SEED);
+    const parts = await previousParts();
+    const released = new parts.ReplicatedState(parts.OLD_RULES);
+    const current = new ReplicatedState(OLD_RULES);
+    const first = serializeState({ ...world.state, format: PREVIOUS_RELEASE.format });
+    for (const state of [released, current]) state.restore(first);
+    let keptCount = 0;
+    for (let at = 10; at < 1000; at++) {
+      const drawn = drawCommand(world, released.current, random, at);
+      const text = JSON.stringify(
+        'begun' in drawn ? drawGroup(drawn as IntentGroup, random) : drawn,
+      );
+      for (const state of [released, current]) state.apply(text);
+      const [own, theirs] = [current, released].map(({ current: { changes } }) => {
+        return { ...changes, recent: changes.recent.slice(-3) };
+      });
+      t.deepEqual(own, theirs, text.slice(0, 300));
+      keptCount += Math.sign(own!.laterFiles.length);
+    }
+    t.true(keptCount > 0, 'folded writes were kept');
   },
 );

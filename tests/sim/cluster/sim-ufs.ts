@@ -154,12 +154,6 @@ export class SimUfs {
     return this.lies.some((lie) => lie.path === path && lie.atMs >= sinceMs);
   }
 
-  /**
-   * Whether a store that peers open from now on has a writer, whatever its settings. Clients change the objects here
-   * by themselves. Unless the store is live, only the log of changes then keeps readers from the older versions, as
-   * beside a peer of 0.8.0 that writes.
-   */
-  takesWrites = false;
   /** By root, when its last listing began. */
   readonly listedMs = new Map<string, number>();
   /** By root, when a request for a page has last failed. */
@@ -192,7 +186,7 @@ export class SimUfs {
     return {
       mounts: [MOUNT],
       storeOf: (path) => {
-        if (isAtOrBelow(MOUNT, path)) return this.takesWrites || isLive ? writable : store;
+        if (isAtOrBelow(MOUNT, path)) return isLive ? writable : store;
         throw new RingloadError('path_not_mounted', `${path} lies in no mount`);
       },
     };

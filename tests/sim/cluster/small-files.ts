@@ -3,35 +3,17 @@ import type { AuditEntry } from '../../../src/base/model/reports/audit.ts';
 import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { MountRecord } from '../../../src/cluster/state/records/mount-record.ts';
 import type { Disks } from '../../../src/peer/platform.ts';
-import type { ChangeFiles } from '../../../src/write/changes/io/change-files.ts';
-import type { Journal, JournalEntry } from '../../../src/write/changes/journal.ts';
+import type { SweptFile } from '../../../src/write/changes/io/swept-file.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import type { Life } from './life.ts';
 
-class MemoryJournal implements Journal {
-  stored: readonly JournalEntry[] = [];
-
-  async append(entry: JournalEntry): Promise<void> {
-    this.stored = [...this.stored, entry];
-  }
-
-  async clear(): Promise<void> {
-    this.stored = [];
-  }
-}
-
 export class SmallFiles {
-  readonly changes: ChangeFiles;
+  readonly swept = { stored: 0, save: async (number: number) => void (this.swept.stored = number) };
   readonly state = memoryStateFile();
   mounts: readonly MountRecord[] = [];
   audit: readonly AuditEntry[] = [];
   readonly locks = new Map<string, Uint8Array>();
   readonly notes = new Map<string, unknown>();
-
-  constructor() {
-    const swept = { stored: 0, save: async (number: number) => void (swept.stored = number) };
-    this.changes = { journal: new MemoryJournal(), swept };
-  }
 
   /** For one life. After its end it writes no more. */
   accessOf(life: Life) {
@@ -43,8 +25,8 @@ export class SmallFiles {
         found: this.notes.get(name) as Note | undefined,
         write: (note) => whileAlive(() => this.notes.set(name, note)),
       }),
-      openChangeFiles: () => this.changes,
-      openEarlierData: () => undefined,
+      openSweptFile: (): SweptFile => this.swept,
+      openEarlierData: (_parts): ReturnType<Disks['openEarlierData']> => undefined,
       openStateFile: () => ({
         read: () => this.state.read(),
         write: (saved) => whileAlive(() => this.state.write(saved)),

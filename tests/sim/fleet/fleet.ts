@@ -11,7 +11,7 @@ import { ReplicatedState } from '../../../src/cluster/membership/consensus/repli
 import { EMPTY_CONFIGURATION } from '../../../src/raft/log/log-storage.ts';
 import { targetVoterCount } from '../../../src/raft/membership.ts';
 import { MemoryPeerHub } from '../../support/memory/memory-peer-network.ts';
-import { SimUfs, SIM_MOUNT, MOUNT } from '../cluster/sim-ufs.ts';
+import { SimUfs, SIM_MOUNT } from '../cluster/sim-ufs.ts';
 import type { SimWeather } from '../cluster/sim-weather.ts';
 import { World } from '../cluster/world.ts';
 import { Chance } from '../raft/chance.ts';
@@ -129,17 +129,11 @@ export class Fleet {
     }
   }
 
-  /** Changes the mount of the cluster, and resolves when all running peers have it. */
-  async setWrites(takesWrites: boolean): Promise<void> {
-    this.world.ufs.takesWrites = takesWrites;
-    const changes = { writes: takesWrites ? 'through' : 'refused' };
-    const { proposer } = this.leader!.services!.cluster;
-    await this.settle('a mount', proposer.commit({ kind: 'mount.set', path: MOUNT, changes }));
-    await this.until('the mount at all peers', () =>
-      this.running.every(
-        ({ services }) => services?.order.lease.mounts.includes(MOUNT) === takesWrites,
-      ),
-    );
+  /** Resolves when all running peers have a lease, which they renew for half a minute. */
+  async takeLeases(): Promise<void> {
+    const leases = this.running.map(({ services }) => services!.order.lease);
+    for (const lease of leases) lease.want();
+    await this.until('the leases', () => leases.every(({ leftMs }) => leftMs > 0));
   }
 
   /** @throws when a peer has failed */

@@ -116,21 +116,19 @@ export class Scene extends Fleet {
     await this.settle('a free', free());
   }
 
-  async takeWrites(): Promise<void> {
-    await this.setWrites(true);
-    const leases = this.running.map(({ services }) => services!.order.lease);
-    await this.until('the leases', () => leases.every(({ leftMs }) => leftMs > 0));
+  /** Afterwards a change waits only for the leases that peers really have. */
+  async settleLeases(): Promise<void> {
+    await this.takeLeases();
     await this.write(this.leader!, 0, `${MOUNT}/first`);
     await this.pass(GRANT_MS);
   }
 
-  /** Resolves with the time that the write has taken. */
+  /** The store is not live, so only the log tells readers of the write. Resolves with the time that it has taken. */
   write({ services }: FleetPeer, fill: number, path = FILE): Promise<number> {
     const write = async () => {
       const beganMs = this.world.time.nowMs;
-      const notice = await services!.order.writes.begin([path], 'write');
       this.world.ufs.put(path, Buffer.alloc(FILE_BYTES, fill));
-      await notice.end(true);
+      await services!.order.writes.add([path], 'write');
       return this.world.time.nowMs - beganMs;
     };
     return this.settle('a write', write());

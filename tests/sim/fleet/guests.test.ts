@@ -483,7 +483,7 @@ test.serial('guests: loads, frees and writes hold at once, also after an absence
   await scene.free();
   t.is(await scene.read(guest), 3);
   await scene.load({ on: POOL });
-  await scene.takeWrites();
+  await scene.settleLeases();
   await scene.write(scene.leader!, 4);
   t.is(await scene.read(guest), 4);
   await scene.write(guest, 5);
@@ -509,17 +509,13 @@ test.serial(
   async (t) => {
     const scene = await open(t);
     const [killed, stopped] = [await scene.guest(), await scene.guest()];
-    await scene.takeWrites();
+    await scene.settleLeases();
     await scene.settle('a stop', stopped.stop());
     t.true((await scene.write(scene.leader!, 2)) < 200);
-    await scene.settle('an intent', killed.services!.order.writes.begin([`${ROOT}/1`], 'write'));
     killed.powerOff();
     const delayMs = await scene.write(scene.leader!, 3);
     t.true(delayMs > 500 && delayMs <= GRANT_MS + 200, String(delayMs));
     t.true((await scene.write(scene.leader!, 4)) < 200);
-    const { changes } = scene.ring.cluster;
-    t.true(changes.isOpen(`${ROOT}/1`));
-    await scene.until('its intent has ended', () => !changes.isOpen(`${ROOT}/1`), 15_000);
   },
 );
 
@@ -528,7 +524,7 @@ test.serial(
   async (t) => {
     const scene = await open(t);
     const guest = await scene.guest();
-    await scene.takeWrites();
+    await scene.settleLeases();
     const host = scene.hostOf(guest);
     const { lease } = guest.services!.order;
     scene.isolated = guest.address;
@@ -568,7 +564,7 @@ test.serial(
   async (t) => {
     const scene = await open(t);
     const guest = await scene.guest();
-    await scene.takeWrites();
+    await scene.settleLeases();
     scene.isolated = guest.address;
     scene.hostOf(guest).services!.cluster.guests.host!.close();
     await scene.write(scene.leader!, 2);
@@ -737,30 +733,23 @@ test.serial(
   },
 );
 
-test.serial(
-  'guests: a cut-off one lists a writable store, and its probe sees a change there',
-  async (t) => {
-    const scene = await open(t);
-    const guest = await scene.guest();
-    await scene.takeWrites();
-    await scene.load({ on: POOL });
-    await scene.pass(1000);
-    for (const member of scene.peers.slice(0, 3)) member.powerOff();
-    await scene.pass(6000);
-    t.is(await scene.lackAt(guest), undefined);
-    scene.put(2);
-    t.is(await scene.read(guest), 2);
-    t.regex((await scene.lackAt(guest)) ?? '', /has changed in the store/);
-    scene.world.ufs.isDead = true;
-    const listing = guest.services!.reader.browse({
-      prefix: `${ROOT}/`,
-      delimiter: '/',
-      limit: 10,
-    });
-    t.is(parsedLevel(await scene.settle('a listing', listing)).objects.length, FILE_COUNT);
-    t.deepEqual([await scene.read(guest), await scene.lackAt(guest)], [1, undefined]);
-  },
-);
+test.serial('guests: a cut-off one lists its files without the store', async (t) => {
+  const scene = await open(t);
+  const guest = await scene.guest();
+  await scene.load({ on: POOL });
+  await scene.pass(1000);
+  for (const member of scene.peers.slice(0, 3)) member.powerOff();
+  await scene.pass(6000);
+  t.is(await scene.lackAt(guest), undefined);
+  scene.world.ufs.isDead = true;
+  const listing = guest.services!.reader.browse({
+    prefix: `${ROOT}/`,
+    delimiter: '/',
+    limit: 10,
+  });
+  t.is(parsedLevel(await scene.settle('a listing', listing)).objects.length, FILE_COUNT);
+  t.deepEqual([await scene.read(guest), await scene.lackAt(guest)], [1, undefined]);
+});
 
 test.serial('reload: other bytes of the same version reach former owners and guests', async (t) => {
   const scene = await open(t);

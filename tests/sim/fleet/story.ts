@@ -95,18 +95,15 @@ const STEPS: Record<string, (fleet: Fleet, peerCount: number) => Promise<void>> 
   write: async (fleet) => {
     const path = `${MOUNT}/written`;
     const peers = fleet.running.map(({ services }) => services!);
-    await fleet.setWrites(true);
-    await fleet.until('all hold leases', () => peers.every(({ order }) => order.lease.leftMs > 0));
-    const { writes } = client(fleet).order;
-    const notice = await fleet.settle('the start of a write', writes.begin([path], 'write'));
-    assert(peers.every(({ cluster }) => cluster.changes.isOpen(path)));
-    await fleet.settle('the end of a write', notice.end(true));
-    assert(
-      peers.every(({ cluster: { changes } }) => !changes.isOpen(path) && changes.doubts({ path })),
-    );
+    await fleet.takeLeases();
+    await fleet.settle('a write', client(fleet).order.writes.add([path], 'write'));
+    assert(peers.every(({ cluster }) => cluster.changes.doubts({ path })));
   },
   'rest again': (fleet) => fleet.pass(REST_MS),
-  'idle, leases': (fleet) => fleet.pass(IDLE_MS),
+  'idle, leases': async (fleet) => {
+    for (const { services } of fleet.running) services!.order.lease.want();
+    await fleet.pass(IDLE_MS);
+  },
 };
 
 /** Links that were opened on demand close within this time. */

@@ -5,14 +5,12 @@
 import test from 'ava';
 import { GuestHost } from '../../../src/cluster/membership/guests/guest-host.ts';
 import { ChangeQueue } from '../../../src/write/changes/change-queue.ts';
-import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
+import { RulesInForce } from '../../../src/cluster/state/rule-book.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
 import { sampled, sampleOf } from '../../support/depth.ts';
 import { seeds } from '../../support/seed.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { DIRECTED_ROUNDS, runHistory, type Directed, runRename, runStory } from './run-history.ts';
-import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
-import { WriteOrder } from '../../../src/write/changes/write-order.ts';
 import { ServedCurrency } from '../../../src/read/engine/records/served-currency.ts';
 import { RenameGate } from '../../../src/write/renames/rename-gate.ts';
 
@@ -42,62 +40,14 @@ const DEFECTS: readonly Defect[] = [
     plant: replaced(Currency.prototype, 'catchUp', () => () => undefined),
   },
   {
-    name: 'a write does not wait for its intent',
-    directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(ChangeQueue.prototype, 'add', (original) => {
-      return function (this: ChangeQueue, steps) {
-        const ordered = original.call(this, steps);
-        return steps[0]?.begun || steps[0]?.closed ? Promise.resolve(true) : ordered;
-      };
-    }),
-  },
-  {
-    name: 'the store is touched without an intent',
-    directed: 'a follower dies in its write',
-    plant: replaced(ChangeQueue.prototype, 'add', (original) => {
-      return function (this: ChangeQueue, steps) {
-        return steps[0]?.begun ? Promise.resolve(true) : original.call(this, steps);
-      };
-    }),
-  },
-  {
-    name: 'an open intent keeps nobody from the record',
-    directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(ChangesInForce.prototype, 'isOpen', () => () => false),
-  },
-  {
-    name: 'writes without a quorum are never ordered',
+    name: 'a live store is not asked',
     directed: 'a follower is cut off, and writes',
-    plant: replaced(ChangeQueue.prototype, 'addPatiently', (original) => {
-      return function (this: ChangeQueue, steps) {
-        const isOfJournal = steps[0]?.changes && steps[0].closed === undefined;
-        return isOfJournal ? Promise.resolve() : original.call(this, steps);
-      };
-    }),
-  },
-  {
-    name: 'a rename says nothing of its source',
-    directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(WriteOrder.prototype, 'begin', (original) => {
-      return function (this: WriteOrder, paths, kind) {
-        return original.call(this, kind === 'rename' ? paths.slice(1) : paths, kind);
-      };
-    }),
-  },
-  {
-    name: 'no record is doubted',
-    directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(ChangesInForce.prototype, 'doubts', () => () => false),
+    plant: replaced(RulesInForce.prototype, 'explicitFreshnessOf', () => () => 'immutable'),
   },
   {
     name: 'a step does not wait for the holders of leases',
     directed: 'a follower is cut off, and writes',
-    plant: replaced(ChangeQueue.prototype, 'add', (original) => {
-      return function (this: ChangeQueue, steps) {
-        const isEmpty = steps.every((step) => Object.keys(step).length === 0);
-        return isEmpty ? Promise.resolve(true) : original.call(this, steps);
-      };
-    }),
+    plant: replaced(ChangeQueue.prototype, 'barrier', () => () => Promise.resolve(true)),
   },
   {
     name: 'a peer serves a root without catching up',
@@ -109,17 +59,7 @@ const DEFECTS: readonly Defect[] = [
     }),
   },
   {
-    name: 'a snapshot hides later writes',
-    directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(SnapshotWrites.prototype, 'has', () => () => false),
-  },
-  {
-    name: 'the listing of a snapshot hides later writes',
-    directed: 'a follower is cut off, and the leader writes',
-    plant: replaced(SnapshotWrites.prototype, 'list', () => () => ({ items: [], trees: [] })),
-  },
-  {
-    name: 'a write does not wait for the leases of guests',
+    name: 'a step does not wait for the leases of guests',
     directed: 'a guest is cut off, and the leader writes',
     plant: replaced(GuestHost.prototype, 'untilHoldersKnow', () => () => Promise.resolve()),
   },

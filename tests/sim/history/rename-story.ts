@@ -14,9 +14,10 @@ const PAUSE_MS = 5;
 /** The copy of the last file takes a second. To be called before the peers have opened their stores. */
 export function slowLastCopy({ world: { ufs } }: SimScene): void {
   const storeFor = ufs.storeFor.bind(ufs);
-  ufs.storeFor = (peer, life, needs) => {
-    const store = storeFor(peer, life, needs);
-    const writer = overriding(store.writer!, (inner) => ({
+  ufs.storeFor = (...asked) => {
+    const [[, life], store] = [asked, storeFor(...asked)];
+    if (!store.writer) return store;
+    const writer = overriding(store.writer, (inner) => ({
       copy: async (request, signal) => {
         if (request.path.endsWith(NAMES.at(-1)!)) await sleep(life.clock, 1000, signal);
         return inner.copy(request, signal);

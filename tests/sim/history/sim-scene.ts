@@ -27,7 +27,9 @@ import type { JobState } from '../../../src/load/job/report/job-status.ts';
 import type { UfsObject } from '../../../src/stores/under-store.ts';
 import { WALL_ORIGIN_MS, type Life } from '../cluster/life.ts';
 import { SimCluster } from '../cluster/sim-cluster.ts';
-import { SEGMENT_BYTES } from '../cluster/sim-config.ts';
+import { SEGMENT_BYTES, type Settings } from '../cluster/sim-config.ts';
+import { FREED } from '../../support/history/freer.ts';
+import { PUBLISHED } from '../../support/history/publisher.ts';
 import type { Services, SimPeer } from '../cluster/sim-peer.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { Chance } from '../raft/chance.ts';
@@ -39,6 +41,14 @@ const SNAPSHOT = { snapshot: true, keepSnapshots: 4, owner: '' } as const;
 const WAIT_MAX_MS = 120_000;
 const LABEL = 'pool=a';
 const FOR_RELOADS = { jobRetentionMs: 20_000 };
+/** The store is live, except where the publisher and the freer change it directly. */
+const FOR_WRITES: Pick<Settings, 'configure'> = {
+  configure: (config) => {
+    const inner = [PUBLISHED, FREED].map((name) => ({ path: `${MOUNT}/${name}` }));
+    const mounts = [{ path: MOUNT, writes: 'live' as const }, ...inner];
+    return { ...config, ufs: { ...config.ufs, mounts } };
+  },
+};
 
 interface SimSceneOptions {
   readonly log?: ((line: string) => void) | undefined;
@@ -79,11 +89,14 @@ export class SimScene extends SimCluster implements Scene {
     seed: number,
     { log, isReadOnly, killsLate = false, ...ground }: SimSceneOptions = {},
   ) {
-    super(seed, { ...GROUND, ...(isReadOnly && FOR_RELOADS), ...ground }, log ? { log } : {});
+    super(
+      seed,
+      { ...GROUND, ...(isReadOnly ? FOR_RELOADS : FOR_WRITES), ...ground },
+      log ? { log } : {},
+    );
     this.#chance = new Chance(seed, 20);
     this.#killsLate = killsLate;
     this.peerCount = seed % 4 === 0 ? 5 : 3;
-    this.world.ufs.takesWrites = !isReadOnly;
     this.world.ufs.onWrite = (path, bytes, life) => {
       this.store(keyOf(path), bytes);
       if (this.#doomed.has(life)) this.peers.find((it) => it.running?.life === life)?.crash(false);
@@ -427,7 +440,7 @@ export class SimScene extends SimCluster implements Scene {
   ): Promise<void> {
     return this.#send(peer, sending, async ({ renames }, life) => {
       const arrival = { atMs: life.clock.nowMs(), hasLeft: new Uint8Array(1) };
-      const notice = await renames.notices.begin([pathOf(key)], 'write', arrival);
+      await renames.notices.begin([pathOf(key)], arrival);
       const wayMs = () => sleep(life.clock, this.#chance.between(1, 30));
       let mayHaveChanged = false;
       try {
@@ -438,7 +451,7 @@ export class SimScene extends SimCluster implements Scene {
         if (this.#doomed.has(life)) this.#hosts[peer]!.crash(false);
         await wayMs();
       } finally {
-        if (!life.isOver) await notice.end(mayHaveChanged);
+        if (!life.isOver && mayHaveChanged) await renames.notices.end([pathOf(key)], 'write');
       }
     });
   }

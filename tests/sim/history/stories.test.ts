@@ -8,7 +8,7 @@ import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
 import { MarkTable } from '../../../src/versions/loads/mark-table.ts';
-import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
+import { NO_LATER_WRITES } from '../../../src/read/snapshots/later-writes.ts';
 import { Attempts } from '../../../src/write/once/attempt.ts';
 import { Pauses } from '../../../src/write/once/pauses.ts';
 import { DRAWN_RELOADS, STORIES, type Story } from '../../support/history/stories.ts';
@@ -63,7 +63,7 @@ function plantLiveBytes(): () => void {
         return original.call(this, isCovered);
       };
     })(),
-    replaced(SnapshotWrites.prototype, 'has', () => () => isCutOff)(),
+    replaced(NO_LATER_WRITES, 'has', () => () => isCutOff)(),
   ];
   return () => undos.forEach((undo) => undo());
 }

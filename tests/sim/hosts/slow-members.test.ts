@@ -154,7 +154,7 @@ test.serial(
     await scene.readMs(slow, two.slice(0, 3));
     const writesMs = await scene.timed(async () => {
       for (const name of ['a', 'b', 'c'])
-        await (await reader.services!.order.writes.begin([`${MOUNT}/${name}`], 'write')).end(true);
+        await reader.services!.order.writes.add([`${MOUNT}/${name}`], 'write');
     });
     t.assert(writesMs < STALL_MS, 'its reads have got it no lease that writes would wait for');
     await scene.loadMs('one', { replicaCount: 1 });

@@ -97,7 +97,7 @@ function withSwitches(given: readonly Step[], chance: Chance): Step[] {
   return steps;
 }
 
-/** A read-only store is live for most of its writes, which then lie on top of its loads and snapshots. */
+/** A read-only store is live for most of its writes, and is then switched back. */
 function withLiveWrites(steps: readonly Step[], chance: Chance): Step[] {
   const to = (writes: StepOf<'switch'>['writes']): Step => {
     return { kind: 'switch', path: BUCKET, by: 'admin', at: 0, writes, force: true };

@@ -131,20 +131,17 @@ export class FileRequests {
   }
 
   async #write(write: Write, ask: () => Promise<unknown>): Promise<void> {
-    const [model, sinceMs] = [this.#model, this.#stage.nowMs()];
+    const model = this.#model;
     const changed = filesIn(write.path, ...(write.kind === 'rename' ? [write.source] : []));
     const wanted =
       write.kind === 'put' ? write.content : write.kind === 'delete' ? ABSENT : undefined;
     this.#originals.write = write;
-    const before = changed.map((path) => [path, model.mayGet(path, sinceMs)] as const);
     try {
       const causes = (ms: number) => ({
         ...this.#originals.causesOf(write, ms),
         forbidden: this.#isForbidden,
       });
       await judged(model, write, causes, ask);
-      if (!this.#stage.leader())
-        for (const [path, older] of before) model.unordered.set(path, older);
     } catch (thrown) {
       if (!['forbidden', 'method_not_allowed'].includes((thrown as Refusal).code))
         for (const path of changed) model.write(path, false);

@@ -71,23 +71,6 @@ test.serial(
 );
 
 test.serial(
-  'growing snapshots: an ignored file that was written through a peer stays visible',
-  inScene(async (t, scene) => {
-    scene.store(FIRST);
-    const expected: Record<string, number> = { ...FIRST };
-    const slow = { ignoreNew: true, bandwidth: 3000 };
-    const { state } = await loadDuring(scene, slow, (turn) => {
-      expected[`b${turn}`] = 4;
-      return scene.write({ [`b${turn}`]: 4 });
-    });
-    const { snapshots } = await scene.ask(ADMIN, 'GET /v1/snapshots', {});
-    t.is(state, 'SUCCEEDED');
-    t.true(snapshots[0]!.fileCount < Object.keys(expected).length / 2, 'most files are ignored');
-    t.deepEqual(await scene.listed(), expected);
-  }),
-);
-
-test.serial(
   'growing snapshots: a resumed load has the files that were added while it was stopped',
   inScene(async (t, scene) => {
     const slow = { ignoreNew: true, bandwidth: 400 };
@@ -101,7 +84,7 @@ test.serial(
     const cursorOf = () => [...scene.world.history.state.jobs.values()][0]?.checkpoint?.cursor;
     t.true(await scene.waitFor(cursorOf, 30_000));
     t.like(await scene.ask(ADMIN, 'POST /v1/jobs/:id/stop', { id }), { stopped: true });
-    await scene.write({ 0: 4 });
+    scene.store({ 0: 4 });
     t.like(await scene.publish(slow), { id, state: 'SUCCEEDED' });
     t.deepEqual(await scene.listed(), { ...FIRST, 0: 4 });
   }),

@@ -3,7 +3,6 @@ import test from 'ava';
 import { ObservedNetwork } from '../cluster/observed-network.ts';
 import { replaced } from '../cluster/planted-bugs.ts';
 import { never } from '../cluster/sim-ufs.ts';
-import { bytesOf } from './shared-bucket.ts';
 import { inScene, ROOT } from './snapshot-scene.ts';
 import { ADMIN } from './stage.ts';
 
@@ -30,36 +29,3 @@ test.serial('lost packets: a free ends although a response to it is lost', (t) =
     t.deepEqual((await scene.disks()).cached, []);
   })(t);
 });
-
-test.serial(
-  'lost packets: a write without a quorum outlives a snapshot that its peer learns of later',
-  inScene(async (t, scene) => {
-    const { network } = scene.world;
-    scene.store({ a: 1 });
-    await scene.publish({ replicas: 3 });
-    await scene.switchTo('live');
-    const writer = scene.peers.findLast((it) => it !== scene.leader())!;
-    const at = scene.peers.indexOf(writer);
-    const setLinks = (change: 'cut' | 'mend'): void => {
-      for (const { address } of scene.peers.filter((it) => it !== writer)) {
-        network[change](writer.address, address);
-        network[change](address, writer.address);
-      }
-    };
-    setLinks('cut');
-    await scene.sleep(10_000);
-    scene.store({ a: 2 });
-    t.is((await scene.publish({ replicas: 2 })).state, 'SUCCEEDED');
-    await scene.ask({ ...ADMIN, at }, 'PUT /v1/writes', { path: `${ROOT}/a` }, bytesOf(3));
-    setLinks('mend');
-    await scene.switchTo('refused');
-    const got = new Set<unknown>();
-    for (const untilMs = scene.nowMs() + 15_000; scene.nowMs() < untilMs;) {
-      await scene.sleep(5);
-      const read = await scene.read(at, `${ROOT}/a`);
-      if (typeof read !== 'string') got.add(read.value);
-    }
-    t.deepEqual([...got], [3]);
-    t.is(await scene.got('a'), 3);
-  }, 3),
-);

@@ -6,7 +6,6 @@ import {
   checkLoaded,
   checkOptions,
   checkRule,
-  checkStaying,
   isForbidden,
 } from './manual/effects.ts';
 import {
@@ -316,7 +315,6 @@ export class Requests {
       );
     const isShown = model.snapshots.get(id ?? shown.id)?.current ?? (await showsSameFiles());
     model.require(isShown && !goesOn, '3 a rollback stays', path, `to ${shown.id}`);
-    const snapshot = model.snapshots.get(shown.id);
     const saysLive = shown.warning?.includes('changes only which snapshot is current') === true;
     model.require(
       saysLive === model.rules.isLive,
@@ -324,7 +322,7 @@ export class Requests {
       path,
       shown.id,
     );
-    if (snapshot && !saysLive) checkStaying(model, snapshot, shown.written);
+    model.require(!shown.written, '3 a rollback leaves no written file', path, shown.id);
   }
 
   /** Only its maker or an admin may remove a snapshot, and only with force if it is held or tagged. */
@@ -456,6 +454,7 @@ export class Requests {
       { path, writes },
     );
     rules.writes = writes;
+    if (isSwitch && writes === 'refused') model.endLive();
     const needsForce = isSwitch && ids.some((id) => snapshots.has(id));
     model.require(force || !needsForce, '3 a switch spares snapshots without force', path, writes);
     model.require(!!warning === isSwitch, '3 a switch says what readers see', path, writes);

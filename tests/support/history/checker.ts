@@ -3,8 +3,8 @@
  *
  * The store belongs to the test, so the order of a file's states is known and nothing has to be searched.
  * A result is right if it is one of the states from the newest that was promised when the request began,
- * up to the newest that the store had when it ended. An older state needs a response that says that its peer
- * is cut off.
+ * up to the newest that the store had when it ended. Only outside the live store may a peer that says
+ * that it is cut off give an older state.
  */
 import { ABSENT, type Value } from './contents.ts';
 
@@ -12,7 +12,6 @@ import { ABSENT, type Value } from './contents.ts';
 export class Timeline {
   readonly #states: Value[];
   #promised = 0;
-  readonly #promisedAt = new Map<number, number>();
 
   constructor(first: Value = ABSENT) {
     this.#states = [first];
@@ -35,14 +34,12 @@ export class Timeline {
     this.#states.push(value);
   }
 
-  /** @param peer absent: every peer */
-  promise(position: number, peer?: number): void {
-    if (peer === undefined) this.#promised = Math.max(this.#promised, position);
-    else this.#promisedAt.set(peer, Math.max(this.promisedAt(peer), position));
+  promise(position: number): void {
+    this.#promised = Math.max(this.#promised, position);
   }
 
-  promisedAt(peer: number): number {
-    return Math.max(this.#promised, this.#promisedAt.get(peer) ?? 0);
+  get promised(): number {
+    return this.#promised;
   }
 
   /** The first position from `from` on whose state fits; -1 if there is none. */
@@ -62,23 +59,13 @@ export function nameOf(value: Value): string {
   return value === ABSENT ? 'absent' : `#${value}`;
 }
 
-/** Of the faults that the test causes: which promises hold for a request that begins at this moment. */
-export interface Weather {
-  /** The result tells whether the peer has been part of a quorum all the time since. */
-  watchQuorum(peer: number): () => boolean;
-  /** The result tells whether every peer has had a way to learn of writes of the file: a quorum, or the store. */
-  watchKnowledge(key: string): () => boolean;
-}
-
 export type Verdict = (promise: string, isHeld: boolean, message: () => string) => void;
 
 export class Checker {
   readonly #files = new Map<string, Timeline>();
-  readonly #weather: Weather;
   readonly #verdict: Verdict;
 
-  constructor(weather: Weather, verdict: Verdict) {
-    this.#weather = weather;
+  constructor(verdict: Verdict) {
     this.#verdict = verdict;
   }
 
@@ -102,10 +89,9 @@ export class Checker {
   /** As {@link write}. The source counts as read. */
   copy(peer: number, source: string, key: string): () => void {
     const from = this.of(source);
-    const oldest = this.#oldestFor(peer, source);
+    const oldest = from.promised;
     return this.#change(peer, key, this.of(key).position + 1, () => {
-      const position = oldest(true);
-      return (state) => state !== ABSENT && from.find(position, (each) => each === state) >= 0;
+      return (state) => state !== ABSENT && from.find(oldest, (each) => each === state) >= 0;
     });
   }
 
@@ -114,14 +100,13 @@ export class Checker {
     const copied = this.copy(peer, source, key);
     const from = this.of(source);
     const { position } = from;
-    const hadQuorum = this.#weather.watchQuorum(peer);
     return () => {
       copied();
       const changed = from.find(position + 1, () => true);
       const message = () => `peer ${peer} acknowledged a rename that has left ${source} as it was`;
       this.#verdict('acknowledged is stored', changed >= 0, message);
       const gone = from.find(position + 1, (state) => state === ABSENT);
-      from.promise(Math.max(changed, gone), hadQuorum() ? undefined : peer);
+      from.promise(Math.max(changed, gone));
     };
   }
 
@@ -129,11 +114,11 @@ export class Checker {
   read(
     peer: number,
     key: string,
-  ): (got: string, fits: (state: Value) => boolean, isCutOff?: boolean) => void {
+  ): (got: string, fits: (state: Value) => boolean, mayBeOld?: boolean) => void {
     const timeline = this.of(key);
-    const oldest = this.#oldestFor(peer, key);
-    return (got, fits, isCutOff = false) => {
-      const from = oldest(isCutOff);
+    const { promised } = timeline;
+    return (got, fits, mayBeOld = false) => {
+      const from = mayBeOld ? 0 : promised;
       const promise = timeline.find(0, fits) < 0 ? 'one version' : 'no older state';
       this.#verdict(
         promise,
@@ -143,12 +128,6 @@ export class Checker {
     };
   }
 
-  #oldestFor(peer: number, key: string): (mayBeCutOff: boolean) => number {
-    const promised = this.of(key).promisedAt(peer);
-    const couldKnow = this.#weather.watchKnowledge(key);
-    return (mayBeCutOff) => (mayBeCutOff && !couldKnow() ? 0 : promised);
-  }
-
   #change(
     peer: number,
     key: string,
@@ -156,7 +135,6 @@ export class Checker {
     fits: () => (state: Value) => boolean,
   ): () => void {
     const timeline = this.of(key);
-    const hadQuorum = this.#weather.watchQuorum(peer);
     return () => {
       const position = timeline.find(from, fits());
       this.#verdict(
@@ -164,7 +142,7 @@ export class Checker {
         position >= 0,
         () => `peer ${peer} acknowledged a change of ${key} that the store never had`,
       );
-      timeline.promise(position, hadQuorum() ? undefined : peer);
+      timeline.promise(position);
     };
   }
 }

@@ -28,11 +28,12 @@ export async function readChecked(
   { target, checker, contents }: Pick<ClientsOptions, 'target' | 'checker' | 'contents'>,
   peer: number,
   key: string,
+  isLive = true,
 ): Promise<number> {
   const check = checker.read(peer, key);
   const { bytes, isCutOff } = await target.read(peer, key);
   const value = contents.valueIn(bytes);
-  check(nameOf(value), (state) => state === value, isCutOff);
+  check(nameOf(value), (state) => state === value, isCutOff && !isLive);
   return value;
 }
 
@@ -158,13 +159,12 @@ export class Clients {
   async #list(peer: number, directory: string): Promise<void> {
     const { target, checker, contents } = this.#options;
     const checks = keysIn(directory).map((key) => [key, checker.read(peer, key)] as const);
-    const { files, isCutOff } = await target.list(peer, directory);
+    const { files } = await target.list(peer, directory);
     for (const [key, check] of checks) {
       const size = files.get(key)?.sizeBytes;
       check(
         size === undefined ? 'a listing without it' : `a listing with ${size} bytes`,
         (state) => size === (state === ABSENT ? undefined : contents.sizeOf(state)),
-        isCutOff,
       );
     }
   }

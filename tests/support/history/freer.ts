@@ -17,7 +17,7 @@ export interface FreerOptions {
   readonly count: (what: string) => void;
 }
 
-const FREED = 'freed';
+export const FREED = 'freed';
 const KEYS = ['a', 'b', 'c'].map((name) => `${FREED}/${name}`);
 const PAUSE_MS = 200;
 /** Far more than it takes a dead member to go down. */
@@ -75,6 +75,6 @@ export class Freer {
 
   #readEverywhere(key: string): Promise<unknown> {
     const peers = readersOf(this.#options.target);
-    return Promise.allSettled(peers.map((peer) => readChecked(this.#options, peer, key)));
+    return Promise.allSettled(peers.map((peer) => readChecked(this.#options, peer, key, false)));
   }
 }

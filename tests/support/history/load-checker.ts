@@ -99,7 +99,7 @@ export class LoadChecker {
   read(peer: number, key: string): (value: Value, isCutOff: boolean) => void {
     const { states, served, isLoaded, loaded } = this.#file(key);
     const isMember = peer < this.#memberCount;
-    const [proved, { checked }] = [states.promisedAt(peer), this.#file(key)];
+    const [proved, { checked }] = [states.promised, this.#file(key)];
     const seen = Math.max(served.get(peer) ?? 0, isMember ? (served.get('members') ?? 0) : 0);
     const [endedCount, wasMemberAway] = [this.#endedCount, this.isMemberAway];
     return (value, isCutOff) => {

@@ -91,7 +91,7 @@ export class LoadReaders {
       const fits = (state: Value): boolean => (state === ABSENT) === !listed;
       tally.verdict(
         'true names',
-        states.find(states.promisedAt(peer), fits) >= 0,
+        states.find(states.promised, fits) >= 0,
         () => `peer ${peer} ${listed ? 'lists' : 'does not list'} ${key}`,
       );
       const isLoaded = hasCopy && checker.isLoaded(key);

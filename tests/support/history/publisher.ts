@@ -78,7 +78,7 @@ export class Publisher {
     const name = NAMES[randomInt(random, NAMES.length)]!;
     const own = snapshots[randomInt(random, 2 * NAMES.length)];
     const key = own ? `${PUBLISHED}/.snapshot/${own.id}/${name}` : `${PUBLISHED}/${name}`;
-    const promised = this.#steps.promisedAt(peer);
+    const promised = this.#steps.promised;
     const { bytes, isCutOff } = await target.read(peer, key);
     const value = contents.valueIn(bytes);
     const got = `peer ${peer} gave ${nameOf(value)} for ${key}`;

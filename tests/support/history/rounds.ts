@@ -4,7 +4,7 @@
  */
 import { backoff } from '../../../src/base/clock.ts';
 import { randomInt, type Random } from '../../../src/base/random.ts';
-import { Checker, type Verdict, type Weather } from './checker.ts';
+import { Checker, type Verdict } from './checker.ts';
 import { Clients, KEYS, LOADED, SCHEDULED, VERSIONED } from './clients.ts';
 import { Contents } from './contents.ts';
 import { Freer } from './freer.ts';
@@ -45,7 +45,7 @@ export interface DirectedRound {
   /** Frees come before the writes. */
   readonly hasFrees?: true;
   readonly writer: 'leader' | 'follower';
-  /** The follower hears late of the rollback. It is not struck by that: it keeps its links and its lease. */
+  /** The rollback comes before the fault, and the follower hears of it late. It is not struck by that: it keeps its links and its lease. */
   readonly lags?: true;
 }
 
@@ -68,7 +68,6 @@ export function drawRound(random: Random): Round {
   return { faults: lot < 0.4 ? [first, [fault(), 'other']] : [first], forMs };
 }
 
-/** No second peer fails: a write without a quorum may be lost with the disk of its peer. */
 export function drawHostRound(random: Random): Round {
   const isHit = (share = 0.5): boolean => random.next() < share;
   const replacement = { end: isHit() ? 'kill' : 'stop', isEarly: isHit() } as const;
@@ -92,7 +91,7 @@ export function drawGuestRound(random: Random, { peerCount, guestCount }: Scene)
   return { faults: all, forMs, hasFrees: true };
 }
 
-export class Rounds implements Weather {
+export class Rounds {
   readonly #scene: Scene;
   readonly #options: RoundsOptions;
   readonly #checker: Checker;
@@ -101,12 +100,12 @@ export class Rounds implements Weather {
   readonly #publisher: Publisher;
   readonly #freer: Freer;
   /** Of this round, until the cluster is calm again. */
-  #struck = { peers: new Set<number>(), isStoreAway: false };
+  #struck = new Set<number>();
 
   constructor(scene: Scene, options: RoundsOptions) {
     this.#scene = scene;
     this.#options = options;
-    const checker = (this.#checker = new Checker(this, options.verdict));
+    const checker = (this.#checker = new Checker(options.verdict));
     const contents = (this.#contents = new Contents(scene.segmentBytes));
     const parts = { ...options, target: scene, checker, contents };
     this.#publisher = new Publisher(parts);
@@ -115,17 +114,6 @@ export class Rounds implements Weather {
     scene.onStored((key, bytes) => {
       checker.of(key).add(contents.valueIn(bytes));
     });
-  }
-
-  watchQuorum(peer: number): () => boolean {
-    const { peers } = this.#struck;
-    return () => !peers.has(peer) && 2 * this.#ofRing(peers).length < this.#scene.peerCount;
-  }
-
-  /** Below a snapshot, the store's version tells a peer nothing. */
-  watchKnowledge(key: string): () => boolean {
-    const struck = this.#struck;
-    return () => (!struck.isStoreAway && !key.startsWith(VERSIONED)) || struck.peers.size === 0;
   }
 
   /** @param copies of the first snapshots */
@@ -156,12 +144,11 @@ export class Rounds implements Weather {
       if (fault === 'store') {
         say('the store is away');
         count('faults.store');
-        this.#struck.isStoreAway = true;
         undos.push(await scene.takeStoreAway());
         continue;
       }
       const [kind, who] = fault;
-      const other = this.#struck.peers.has(leader) ? follower : leader;
+      const other = this.#struck.has(leader) ? follower : leader;
       const peer = typeof who === 'number' ? who : { leader, follower, other }[who];
       undos.push(await this.#strike(kind, peer, peer === leader));
     }
@@ -175,11 +162,11 @@ export class Rounds implements Weather {
     await freeing;
     await working;
     await this.#agree();
-    this.#struck = { peers: new Set(), isStoreAway: false };
+    this.#struck = new Set();
     count('rounds');
   }
 
-  /** Every peer has every file cached. Then come a rollback, the fault, and a few writes. */
+  /** Every peer has every file cached. Then come the fault, a rollback and a few writes. */
   async playDirected(round: DirectedRound): Promise<void> {
     const { strike, isOfGuest, hasFrees, writer, lags } = round;
     const scene = this.#scene;
@@ -187,20 +174,23 @@ export class Rounds implements Weather {
     await this.#agree();
     const leader = await scene.leadingPeer();
     const follower = (leader + 1) % scene.peerCount;
-    if (lags) void scene.sleep(LAG_MS).then(await scene.strike('cut', follower));
-    await this.#publisher.rollBack();
+    if (lags) {
+      void scene.sleep(LAG_MS).then(await scene.strike('cut', follower));
+      await this.#publisher.rollBack();
+    }
     await scene.sleep(2 * LAG_MS);
     if (hasFrees) await this.#freer.load();
     const struck = isOfGuest ? scene.peerCount : follower;
-    this.#struck.peers.add(struck);
+    this.#struck.add(struck);
     const undo = strike(struck);
     if (hasFrees) await this.#freer.changeEach();
+    else if (!lags) await this.#publisher.rollBack();
     await this.#clients.writeEach({ leader, follower }[writer]);
     await scene.sleep(AFTER_MS);
     await undo();
     await scene.calm();
     await this.#agree();
-    this.#struck = { peers: new Set(), isStoreAway: false };
+    this.#struck = new Set();
   }
 
   async #strike(fault: PeerFault | Replacement, peer: number, leads: boolean): Promise<Undo> {
@@ -211,7 +201,7 @@ export class Rounds implements Weather {
     const role = peer >= scene.peerCount ? 'guest' : leads ? 'leader' : 'follower';
     this.#options.say(`${name} peer ${peer}, a ${role}`);
     this.#options.count(`faults.${role === 'guest' ? 'guest.' : ''}${name}`);
-    this.#struck.peers.add(peer);
+    this.#struck.add(peer);
     if (!isReplaced) return scene.strike(fault, peer);
     await scene.endHost(fault.end, peer);
     seat?.(peer);
@@ -220,15 +210,11 @@ export class Rounds implements Weather {
     };
   }
 
-  #ofRing(peers: ReadonlySet<number>): number[] {
-    return [...peers].filter((peer) => peer < this.#scene.peerCount);
-  }
-
   async #publishUntil(isOver: () => boolean): Promise<void> {
     while (!isOver()) await this.#publisher.publish();
   }
 
-  /** Writes without a quorum, and those of a writer that died, have to reach every peer, too. */
+  /** Every peer has to show what the store has, also after a write that has failed. */
   async #agree(): Promise<void> {
     const scene = this.#scene;
     const untilMs = scene.nowMs() + AGREE_MAX_MS;

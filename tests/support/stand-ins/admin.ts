@@ -30,7 +30,6 @@ export const JOB_SERVICE_STAND_INS = {
   risks: { count: () => Promise.reject(new Error('the test has no snapshot')) },
   onJob: ignore,
   refuseOversized: async () => undefined,
-  untilNumbered: async () => undefined,
 } satisfies Partial<JobServiceOptions>;
 
 /** The process never stands still. */

@@ -119,7 +119,7 @@ export const COORDINATOR_STAND_INS = {
   rooms: SILENT_ROOMS,
   isCached: async () => false,
   isPublished: async () => false,
-  numberWrites: async () => 0,
+  lastChange: () => 0,
   guests: ignore,
   limitsOf: ignore,
   onDisplaced: ignore,

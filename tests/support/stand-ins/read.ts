@@ -71,17 +71,9 @@ export function readerStandIns(stores: UnderStores, clock: Clock) {
     },
     loaded: () => EMPTY_STATE,
     changes: {
-      changingPaths: () => [],
       standingOf: () => 'holds',
       mayStore: () => true,
-      isChanging: () => false,
       isBehind: () => false,
-      isSuperseded: () => false,
-    },
-    missedWrites: {
-      isCurrent: () => true,
-      followsWrites: () => false,
-      fromStore: (_path, ask) => ask(),
     },
     kept: {
       records: { find: async () => undefined, scan: async () => [], tidy: async () => undefined },

@@ -24,8 +24,8 @@ test('shared records: each thread ends a lease by its own look at the clock', (t
   const root = 's3://written/root';
   records.roots.begin({ root, snapshots: [{ id: 'id', counter: 0, loadedBy: 'job' as JobId }] });
   records.roots.put(root, recordOf(`${root}/a`, { snapshot: 'id' }));
-  records.put(recordOf(own, { snapshot: 'id' }), '', true);
-  for (const path of paths.slice(0, 2)) records.put(recordOf(path), '', path.includes('written'));
+  records.put(recordOf(own, { snapshot: 'id' }));
+  for (const path of paths.slice(0, 2)) records.put(recordOf(path));
   records.takeLease('path', () => 500);
   records.takeLease('root', () => 0);
   t.deepEqual(found(), paths.slice(0, 2), 'a root has a lease of its own');
@@ -36,7 +36,7 @@ test('shared records: each thread ends a lease by its own look at the clock', (t
   t.deepEqual(found(), []);
   t.truthy(reader.find(own));
   records.takeLease('cutOff', () => 500);
-  t.deepEqual(found(), paths.slice(1), 'a cut-off peer asks a writable store');
+  t.deepEqual(found(), paths, 'a cut-off peer serves its own clients');
   t.deepEqual(found(reader.view), [], 'another peer would not say that this one is cut off');
   nowMs += 500;
   t.deepEqual(found(), []);

@@ -19,7 +19,7 @@ const RELEASED_CALLS = `
   cache.freed catalog.get catalog.getAll catalog.life
   catalog.lostUpTo catalog.narrowed catalog.readThrough catalog.scan catalog.sums
   catalog.sumsOfMany catalog.witness catalog.witnessed changes.add changes.appended
-  changes.applied changes.flush changes.lease changes.tell
+  changes.applied changes.lease
   cluster.alive cluster.belong cluster.date cluster.forceOut cluster.hello cluster.join
   cluster.logReport cluster.meet cluster.places cluster.propose cluster.proposeInFormat
   cluster.readIndex cluster.recover cluster.stopping cluster.transfer copy.items copy.sums
@@ -54,7 +54,9 @@ const TABLES: Record<string, { readonly name: string }>[] = [
 ];
 const RETIRED_NAMES = [
   'catalog.digests',
+  'changes.flush',
   'changes.order',
+  'changes.tell',
   'checks.met',
   'checks.report',
   'cluster.announceAgain',

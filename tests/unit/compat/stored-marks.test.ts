@@ -10,7 +10,7 @@ import type { SnapshotRecord } from '../../../src/cluster/state/snapshots/snapsh
 import { OLD_RULES } from '../../../src/compat/old-log.ts';
 import { StoredMarks } from '../../../src/compat/stored-marks.ts';
 import { ChangesInForce } from '../../../src/versions/changes-in-force.ts';
-import { SnapshotWrites } from '../../../src/write/snapshots/snapshot-writes.ts';
+import { SnapshotWrites } from '../../../src/compat/later-writes/snapshot-writes.ts';
 import { World } from '../cluster/state/support.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { SnapshotSets } from '../../../src/cluster/state/snapshots/snapshot-sets.ts';

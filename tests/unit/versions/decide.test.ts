@@ -4,10 +4,9 @@ import test from 'ava';
 import { decide, type FileFacts } from '../../../src/versions/decide.ts';
 
 const VALUES: { readonly [Name in keyof FileFacts]-?: readonly FileFacts[Name][] } = {
-  record: [undefined, 'holds', 'doubted', 'changing', 'corrupt'],
+  record: [undefined, 'holds', 'doubted', 'corrupt'],
   snapshot: [undefined, 'shown', 'overwritten'],
   freshness: [undefined, 'immutable', 'skip', { revalidateAfterMs: 0 }, { revalidateAfterMs: 9 }],
-  mayLackWrites: [false, true],
 };
 
 test('decide: all facts get the decision of the first row that fits them', (t) => {

@@ -1,10 +1,10 @@
 /**
  * The guests of the whole cluster, which any peer learns by asking all members, and what the leader does
- * about them: it accepts selectors for them, lets loads wait for them, and ends the writes of dead ones.
+ * about them: it accepts selectors for them, and lets loads wait for them.
  */
-import { repeat, sleep, type Clock, type Timer } from '../../../base/clock.ts';
+import { sleep, type Clock } from '../../../base/clock.ts';
 import { invalidArgument } from '../../../base/errors.ts';
-import { isGuestId, type PeerId } from '../../../base/ids.ts';
+import type { PeerId } from '../../../base/ids.ts';
 import {
   EVERY_PEER,
   guestLabelsText,
@@ -12,7 +12,6 @@ import {
   unmatchedText,
 } from '../../../base/model/copies.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
-import type { PeerNetwork } from '../../peer-network.ts';
 import { PREVIOUS_RELEASE } from '../../state/cluster-format.ts';
 import type { Command } from '../../state/commands.ts';
 import { selectionOf } from '../../state/records/guests.ts';
@@ -31,9 +30,6 @@ const ROUND_PAUSE_MS = 100;
 /** A guest that no host names for this time has left. The longer time holds while a member is silent. */
 const ABSENT_MS = { answered: 500, unanswered: 4000 };
 const NAMED_MAX_COUNT = 16;
-const TICK_MS = 1000;
-/** The intents of a guest end when it had no link to the leader for so many ticks. */
-const SILENT_MAX_TICKS = 5;
 
 type AwaitGuests = (
   pass: FilledPass,
@@ -44,10 +40,8 @@ type AwaitGuests = (
 export interface GuestRollOptions {
   readonly self: PeerId;
   readonly calls: GuestCalls;
-  readonly network: Pick<PeerNetwork, 'linkTo'>;
   readonly state: ReplicatedState;
   readonly proposer: Pick<Proposer, 'commitAsLeader'>;
-  readonly leader: () => PeerId | undefined;
   readonly clock: Clock;
 }
 
@@ -55,18 +49,9 @@ export class GuestRoll {
   /** Labels that guests may have, by the settings of this peer. */
   declared: readonly string[] = [];
   readonly #options: GuestRollOptions;
-  #silentTicks = new Map<PeerId, number>();
-  #timer: Timer | undefined;
-  readonly #unfollow: () => void;
 
   constructor(options: GuestRollOptions) {
-    const { state, clock } = options;
     this.#options = options;
-    const follow = (): void => {
-      if (state.current.guests) this.#timer ??= repeat(clock, TICK_MS, () => this.#endWrites());
-    };
-    this.#unfollow = state.onChange(follow);
-    follow();
   }
 
   /** By address. A guest that is changing its host is named once. Never rejects. */
@@ -121,11 +106,6 @@ export class GuestRoll {
     };
   }
 
-  close(): void {
-    this.#unfollow();
-    this.#timer?.cancel();
-  }
-
   /** The state refuses such a load too, but cannot name the labels of guests. @throws invalid_argument */
   async #requireMembersFor(on: readonly string[]): Promise<void> {
     const members = [...this.#options.state.current.members.values()].filter(isOnRing);
@@ -172,18 +152,6 @@ export class GuestRoll {
       await sleep(clock, ROUND_PAUSE_MS, signal);
     }
     onTally(tallyOf(guests, fills));
-  }
-
-  async #endWrites(): Promise<void> {
-    const { self, state, network, proposer, leader } = this.#options;
-    const writers = leader() === self ? state.current.changes.writers : [];
-    const silent = writers.filter(({ id }) => isGuestId(id) && !network.linkTo(id)?.connected);
-    const ticks = silent.map(({ id }) => [id, (this.#silentTicks.get(id) ?? 0) + 1] as const);
-    this.#silentTicks = new Map(ticks);
-    const ids = ticks.flatMap(([id, count]) => (count > SILENT_MAX_TICKS ? id : []));
-    // The next tick tries again.
-    if (ids.length > 0)
-      await proposer.commitAsLeader({ kind: 'guests.forget', ids }).catch(() => undefined);
   }
 }
 

@@ -1,85 +1,34 @@
-/** Numbers all changes, opens and closes the intents of writes, and keeps both bounded. */
+/** Numbers all changes, and keeps their log bounded. */
 import { groupBy } from '../../../base/collections/group-by.ts';
 import {
   directoryOf,
   isOfFiles,
   isWrite,
   LOADS_FORMAT,
-  writerAfter,
-  writesOf,
   type Change,
   type ChangeDraft,
-  type ChangeGroup,
-  type ChangeLog,
   type ChangeMark,
-  type Writer,
 } from '../records/changes.ts';
-import { done, type Applied, type ClusterState } from '../cluster-state.ts';
-import { isPresent } from '../records/member.ts';
+import type { ClusterState } from '../cluster-state.ts';
 import { pathsUpwards } from '../rule-book.ts';
-import { laterWritesOf } from '../snapshots/later-writes.ts';
-import { isGuestId } from '../../../base/ids.ts';
-import type { CommandOf } from '../commands.ts';
 
 export const RECENT_MAX_COUNT = 8192;
 /** Changes that are left after a fold. They are more than a group has, so peers see each path. */
 const RECENT_KEPT_COUNT = 6144;
 export const MARK_MAX_COUNT = 1024;
 
-export function addGroup(state: ClusterState, group: ChangeGroup): Applied {
-  const known = state.changes.writers.find(({ id }) => id === group.writer);
-  const { writer, lost } = writerAfter(known, group);
-  const all = state.changes.writers;
-  const writers = writer === known ? all : [...all.filter((each) => each !== known), writer];
-  return done(withWriters(withChanges(state, [...writesOf(lost), ...group.changes]), writers), {});
-}
-
-export function forgetGuests(state: ClusterState, { ids }: CommandOf<'guests.forget'>): Applied {
-  const gone = state.changes.writers.filter(({ id }) => ids.includes(id));
-  if (gone.length === 0) return done(state, null);
-  const next = withChanges(state, writesOf(gone.flatMap(({ intents }) => intents)));
-  const writers = state.changes.writers.filter((writer) => !gone.includes(writer));
-  return done(withWriters(next, writers), null);
-}
-
-/** Closes the intents of members that have started again, are down or have left, as changes. */
-export function withoutLostWrites(state: ClusterState): ClusterState {
-  const writers: Writer[] = [];
-  const lost: Writer[] = [];
-  for (const writer of state.changes.writers) {
-    const member = state.members.get(writer.id);
-    if (!member || !isPresent(member)) {
-      (isGuestId(writer.id) ? writers : lost).push(writer);
-      continue;
-    }
-    const isDown = member.state === 'down';
-    const hasEnded = isDown || member.generation > writer.generation;
-    if (hasEnded && writer.intents.length > 0) lost.push(writer);
-    const mounts = isDown ? [] : writer.mounts;
-    const isSame = !lost.includes(writer) && mounts.length === writer.mounts.length;
-    writers.push(isSame ? writer : { ...writer, intents: [], mounts });
-  }
-  if (lost.length > 0)
-    return withWriters(withChanges(state, writesOf(lost.flatMap((it) => it.intents))), writers);
-  const isSame = writers.every((writer, at) => writer === state.changes.writers[at]);
-  return isSame ? state : withWriters(state, writers);
-}
-
 /** Gives the changes the next numbers. The last one has `changes.last` of the result. */
 export function withChanges(state: ClusterState, drafts: readonly ChangeDraft[]): ClusterState {
-  const { changes, jobs, lastSnapshot } = state;
+  const { changes, jobs } = state;
   let { last, recent, marks } = changes;
   const orderOf = (lastWrite: number) =>
     state.format >= LOADS_FORMAT ? { lastWrite } : jobs.size > 0 && { loadMs: newestLoadMs(jobs) };
   const added = drafts.map((draft): Change => {
     const hasNames = isWrite(draft) || draft.isDeep === true;
-    const isOnTop = isWrite(draft) && !draft.isSeen && lastSnapshot > 0;
-    const afterSnapshot = isOnTop && { afterSnapshot: lastSnapshot };
     return {
       ...draft,
       number: ++last,
       ...(hasNames && orderOf(draft.knownTo ?? last)),
-      ...afterSnapshot,
     };
   });
   const trees = added.filter(({ isDeep }) => isDeep);
@@ -88,23 +37,14 @@ export function withChanges(state: ClusterState, drafts: readonly ChangeDraft[])
   if (folded.length > 0) recent = recent.slice(folded.length);
   const more = [...trees, ...folded.filter(isOfFiles)].map(markOf);
   if (more.length > 0) marks = bounded([...marks, ...more]);
-  const later = [...folded, ...trees].filter(({ afterSnapshot }) => afterSnapshot);
-  const kept = later.length > 0 && laterWritesOf(state, later);
   const revision = changes.revision + 1;
-  return { ...state, changes: { ...changes, ...kept, revision, last, recent, marks } };
+  return { ...state, changes: { ...changes, revision, last, recent, marks } };
 }
 
 /** Uses up the next number, `changes.last` of the result, for a change that names no file. */
 export function withNumber(state: ClusterState): ClusterState {
   const { revision, last } = state.changes;
   return { ...state, changes: { ...state.changes, revision: revision + 1, last: last + 1 } };
-}
-
-function withWriters(state: ClusterState, writers: readonly Writer[]): ClusterState {
-  const all = [...new Set(writers.flatMap((writer) => writer.mounts))].sort();
-  const known = state.changes.mounts;
-  const mounts: ChangeLog['mounts'] = all.join('\n') === known.join('\n') ? known : all;
-  return { ...state, changes: { ...state.changes, writers, mounts } };
 }
 
 const newestLoads = new WeakMap<ClusterState['jobs'], number>();

@@ -3,7 +3,7 @@
  * on the same state gives the same bytes on every peer.
  */
 import { invariant, unreachable } from '../../../base/invariant.ts';
-import { addGroup, withoutLostWrites, forgetGuests } from './apply-change.ts';
+import { withChanges } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
 import { checkpoint, finish, markMissed, numberPass, prune, stop, yieldRoom } from './apply-job.ts';
 import { holdForJob, leaveJob } from '../snapshots/apply-job-hold.ts';
@@ -40,7 +40,7 @@ import {
 } from './apply-pin.ts';
 import { checked, withoutGoneInMarks } from './apply-load-mark.ts';
 import { removeSchedule, runSchedule, setSchedule, withEndedRuns } from './apply-schedule.ts';
-import { refuse, type ClusterState, type Applied } from '../cluster-state.ts';
+import { done, refuse, type ClusterState, type Applied } from '../cluster-state.ts';
 import type { Command, CommandOf } from '../commands.ts';
 import { applyOnce } from './apply-request.ts';
 import { renamesAfter } from '../records/renames.ts';
@@ -99,9 +99,9 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'member.admit':
       return admitJoiner(state, command);
     case 'member.announce':
-      return followedBy(withoutLostWrites, announce(state, command));
+      return announce(state, command);
     case 'member.judge':
-      return followedBy(withoutLostWrites, judge(state, command));
+      return judge(state, command);
     case 'member.slow':
       return markSlow(state, command);
     case 'member.drain':
@@ -189,11 +189,9 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'mount.remove':
       return followedBy(withEndedRuns, removeMount(state, command));
     case 'changes.add':
-      return addGroup(state, command);
+      return done(withChanges(state, command.changes), {});
     case 'guests.expect':
       return expectGuests(state, command);
-    case 'guests.forget':
-      return forgetGuests(state, command);
     case 'changes.removed':
       return checked(state, command);
     case 'rename.begin':
@@ -220,7 +218,7 @@ function freeWithSnapshots(state: ClusterState, command: CommandOf<'cache.free'>
 }
 
 function withoutGone(state: ClusterState): ClusterState {
-  return withoutLostWrites(withoutGoneInMarks(withoutGoneMembers(state)));
+  return withoutGoneInMarks(withoutGoneMembers(state));
 }
 
 function followedBy(

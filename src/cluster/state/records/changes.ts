@@ -4,7 +4,7 @@
  * concerns it.
  *
  * The state has the newest changes one by one. Of older ones it keeps what is still needed, so its size is
- * bounded: marks of directories, the writes that a snapshot lacks, and what members have yet to carry out.
+ * bounded: marks of directories, and what members have yet to carry out.
  */
 import type { PeerId } from '../../../base/ids.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
@@ -31,15 +31,18 @@ export interface ChangeDraft {
   readonly path: string;
   /** It stands for changes of any files below the path. */
   readonly isDeep?: true;
-  /** A check has found the write in the store. It lies on top of no snapshot. From cluster format 12 on. */
+  /**
+   * Of a write that a check has found in the store, or that a peer has made there. A write without it is from an
+   * earlier release: see `compat/later-writes`.
+   */
   readonly isSeen?: true;
-  /** Of such a write: the first pass of a running load, which has yet to bring the file in its new state. */
+  /** Of a write that a check has found: the first pass of a running load, which has yet to bring the file in its new state. */
   readonly knownTo?: number;
-  /** Of a removal or a seen write: the version that the store no longer has. */
+  /** Of a removal, or a write that a check has found: the version that the store no longer has. */
   readonly version?: string;
   /** Of a removal: its only cause is that the ring has lost bytes or metadata. Guests keep their copies. */
   readonly isLoss?: true;
-  /** Of a write into a loaded path or a snapshot directory. Every format keeps it: `apply` copies a draft as it is. */
+  /** Of a write, if it is known. Every format keeps it: `apply` copies a draft as it is. */
   readonly result?: WriteResult;
 }
 
@@ -62,8 +65,6 @@ export interface Change extends ChangeDraft {
   readonly lastWrite?: number;
   /** In its place before `LOADS_FORMAT`: submit time of the newest load that may lack the name. */
   readonly loadMs?: number;
-  /** Of a write: `lastSnapshot` of the state. That snapshot and earlier ones may lack it. Absent: 0. */
-  readonly afterSnapshot?: number;
 }
 
 /** Stands for changes, up to its number, of any of the files in a directory. */
@@ -85,33 +86,6 @@ export function isWrittenAfter(
   return lastWrite > load.afterChange || (load.afterChange === 0 && loadMs >= load.submittedMs);
 }
 
-/** A write that may change the store at any moment. Its id is unique within its writer's process. */
-export interface Intent {
-  readonly id: number;
-  readonly paths: readonly string[];
-}
-
-export interface Writer {
-  readonly id: PeerId;
-  /** With `sequence`, names the writer's newest group. An older one opens and closes no intent. */
-  readonly generation: number;
-  readonly sequence: number;
-  readonly intents: readonly Intent[];
-  /** The mounts on which it takes writes. */
-  readonly mounts: readonly string[];
-}
-
-/**
- * What the log keeps of the folded writes of a path: the numbers of the newest one. From cluster format 10 on it
- * has the change number too, and whether the store has confirmed that the file is deleted.
- */
-export type LaterWrite = readonly [
-  path: string,
-  afterSnapshot: number,
-  number?: number,
-  isDeleted?: true,
-];
-
 export interface ChangeLog {
   /** Grows with each change and each group. */
   readonly revision: number;
@@ -120,14 +94,13 @@ export interface ChangeLog {
   /** By number. */
   readonly recent: readonly Change[];
   readonly marks: readonly ChangeMark[];
-  /** The files of older writes that a snapshot lacks, by path. */
-  readonly laterFiles: readonly LaterWrite[];
-  /** Directories in which any file may be such a one. */
-  readonly laterTrees: readonly LaterWrite[];
+  /** Only `compat/later-writes` uses these two. */
+  readonly laterFiles: readonly unknown[];
+  readonly laterTrees: readonly unknown[];
   /** Empty from format 8 on: see `compat/old-loads.ts`. */
   readonly owed: readonly Pick<LoadMark, 'number' | 'job' | 'waitsFor'>[];
-  readonly writers: readonly Writer[];
-  /** Those of all writers. The configuration of other peers may refuse writes there. */
+  /** Only `compat/old-intents.ts` uses these two. */
+  readonly writers: readonly unknown[];
   readonly mounts: readonly string[];
 }
 
@@ -143,17 +116,10 @@ export const NO_CHANGES: ChangeLog = {
   mounts: [],
 };
 
-/**
- * What one peer has to tell at one moment: to the leader, or without one to the peers in reach. Applying
- * it twice only repeats its changes.
- */
-export interface ChangeGroup extends Omit<Writer, 'id' | 'intents'> {
+/** What one process of a peer tells the leader at one moment. Applying it twice only repeats its changes. */
+export interface ChangeGroup {
   readonly writer: PeerId;
-  readonly begun: readonly Intent[];
-  /** Ids of all intents of the writer that are open after this group. */
-  readonly open: readonly number[];
-  /** Ids of the intents that end with this group. What they have changed is among its changes. */
-  readonly closed: readonly number[];
+  readonly generation: number;
   readonly changes: readonly ChangeDraft[];
 }
 
@@ -163,8 +129,6 @@ export type Standing =
   | 'holds'
   /** The file may have changed after its load: it counts only if the store has confirmed it since. */
   | 'doubted'
-  /** The file may change at any moment: it counts only if the store confirms it for this very read. */
-  | 'changing'
   /** It counts as removed. */
   | 'freed';
 
@@ -172,36 +136,29 @@ export function isWrite({ kind }: ChangeDraft): boolean {
   return kind === 'write' || kind === 'delete' || kind === 'rename';
 }
 
+/** Whether it is a write that a check has found in the store, and not one through a peer. */
+export function isFound({ isSeen, version }: ChangeDraft): boolean {
+  return isSeen === true && version !== undefined;
+}
+
 /** Whether it makes the records at its path doubted. Frees and steps have rules of their own. */
 export function isOfFiles({ kind }: ChangeDraft): boolean {
   return kind !== 'free' && kind !== 'step';
 }
 
-type Sequenced = Pick<Writer, 'generation' | 'sequence'>;
-
-export function isNewer(one: Sequenced, other: Sequenced): boolean {
-  return (one.generation - other.generation || one.sequence - other.sequence) > 0;
-}
-
-/** The writer after a group, and its intents that have gone without an end. */
-export function writerAfter(
-  known: Writer | undefined,
-  group: ChangeGroup,
-): { readonly writer: Writer; readonly lost: readonly Intent[] } {
-  if (known && !isNewer(group, known)) return { writer: known, lost: [] };
-  const { writer: id, generation, sequence, mounts, open, closed } = group;
-  const before = known?.intents ?? [];
-  const isSameProcess = known?.generation === generation;
-  const byId = new Map([...(isSameProcess ? before : []), ...group.begun].map((it) => [it.id, it]));
-  const intents = open.flatMap((each) => byId.get(each) ?? []);
-  const told = new Set(isSameProcess ? [...open, ...closed] : []);
-  const lost = before.filter((intent) => !told.has(intent.id));
-  return { writer: { id, generation, sequence, intents, mounts }, lost };
-}
-
-/** Intents whose outcome nobody knows count as writes. */
-export function writesOf(intents: readonly Intent[]): ChangeDraft[] {
-  return intents.flatMap(({ paths }) => paths.map((path) => ({ kind: 'write', path })));
+/**
+ * What the writes of one path have left. Null: no file. Undefined: nobody knows. The store may have taken
+ * overlapping writes in another order than the log, so they have to agree on the name.
+ */
+export function fileAfter(
+  writes: readonly Pick<Change, 'number' | 'result'>[],
+): WriteResult['file'] {
+  const last = writes.at(-1);
+  if (last?.result?.file === undefined) return undefined;
+  const { file, afterChange } = last.result;
+  const agrees = ({ number, result }: (typeof writes)[number]): boolean =>
+    number <= afterChange || (file ? !!result?.file : result?.file === null);
+  return writes.every(agrees) ? file : undefined;
 }
 
 /** Undefined for a bucket. */

@@ -3,7 +3,6 @@ import { shell } from '../../../base/text/shell.ts';
 import { snapshotIdOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { withChanges } from '../apply/apply-change.ts';
-import { laterWritesOf } from './later-writes.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
 import { mayPublish, type JobRecord, type RecordedSpec } from '../records/job-record.ts';
@@ -331,18 +330,11 @@ export function withoutRoots(
     .filter(isPublished)
     .map(({ root }) => ({ kind: 'removal', path: root, isDeep: true }) as const);
   const doubted = marks.length > 0 ? withChanges(state, marks) : state;
-  return withLaterWrites(
-    withoutLoads({ ...doubted, snapshots, schedules }, ({ path }) => isMeant(path), atMs),
-  );
+  return withoutLoads({ ...doubted, snapshots, schedules }, ({ path }) => isMeant(path), atMs);
 }
 
 function withStep(state: ClusterState, path: string): ClusterState {
-  return withLaterWrites(withChanges(state, [{ kind: 'step', path }]));
-}
-
-/** Without the writes that only snapshots lacked which are gone. */
-function withLaterWrites(state: ClusterState): ClusterState {
-  return { ...state, changes: { ...state.changes, ...laterWritesOf(state) } };
+  return withChanges(state, [{ kind: 'step', path }]);
 }
 
 function withoutLoads(

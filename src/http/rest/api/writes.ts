@@ -8,7 +8,6 @@ import {
   INHERIT_HEADER,
   KEEP_HEADER,
   LIKE_HEADER,
-  UNORDERED_HEADER,
 } from '../../../base/http/write-headers.ts';
 import { EARLIER_MAX_COUNT } from '../../../base/net/append.ts';
 import { LOAN } from '../../../base/net/loans.ts';
@@ -49,10 +48,7 @@ const ofPart = {
   part: part.optional().describe(`1 to ${PART_MAX_NUMBER}`),
 };
 const output = {
-  200: json(
-    written,
-    `the under store has done it. Without a quorum the response has \`${UNORDERED_HEADER}: true\``,
-  ),
+  200: json(written, 'the under store has done it'),
 };
 
 const TEXT_RULE = 'must be a text of 1 to 1024 characters';
@@ -111,7 +107,7 @@ export const WRITE_ROUTES = [
       return run((writes, principal) =>
         writes.write(path, body, { principal, part, ...flags, ...conditionsOf(ctx) }),
       ).then((written) => ({
-        ...outcomeOf(ctx, written),
+        ...outcomeOf(written),
         ...(!part && versioningIn(path, written.fields)),
       }));
     },
@@ -151,7 +147,7 @@ export const WRITE_ROUTES = [
         });
         return exclusive ? copying.catch(unlessExisting) : copying;
       }).then((written) => {
-        if (written) return outcomeOf(ctx, written);
+        if (written) return outcomeOf(written);
         throw new RingloadError('conflict', `${path} exists already`);
       });
     },
@@ -194,7 +190,7 @@ export const WRITE_ROUTES = [
       return run((writes, principal) => {
         const options = { principal, uploadId, keep: keepOf(ctx), ...conditionsOf(ctx) };
         return writes.completeUpload(path, parts, options);
-      }).then((written) => ({ ...outcomeOf(ctx, written), ...versioningIn(path, written.fields) }));
+      }).then((written) => ({ ...outcomeOf(written), ...versioningIn(path, written.fields) }));
     },
   }),
 
@@ -278,7 +274,7 @@ export const WRITE_ROUTES = [
       }
       const { ifMatch } = conditionsOf(call.ctx);
       const deleted = await run((writes, principal) => writes.delete(path, { principal, ifMatch }));
-      return outcomeOf(call.ctx, deleted);
+      return outcomeOf(deleted);
     },
   }),
 ] satisfies readonly Route[];
@@ -377,8 +373,7 @@ function unlessExisting(thrown: unknown): undefined {
   throw thrown;
 }
 
-function outcomeOf(ctx: HttpContext, written: Written): WriteOutcome {
-  if (!written.isOrdered) ctx.set(UNORDERED_HEADER, 'true');
+function outcomeOf(written: Written): WriteOutcome {
   const etag = etagOf(written);
   return etag === '' ? {} : { etag };
 }

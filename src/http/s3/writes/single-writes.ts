@@ -8,7 +8,7 @@ import type { Call } from '../authenticator.ts';
 import { xmlResponse, type S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import { bodyOf, DOCUMENT_MAX_BYTES } from './request-body.ts';
-import { orderFields, writtenPath, type WriteCall } from './write-call.ts';
+import { writtenPath, type WriteCall } from './write-call.ts';
 import { attributesOf, conditionsOf, keepOf } from './write-fields.ts';
 import { deletedXml, readDelete } from './write-xml.ts';
 
@@ -19,7 +19,7 @@ export async function putObject(call: WriteCall, part?: Part): Promise<S3Respons
     ? { principal, keep, part }
     : { principal, keep, attributes: attributesOf(headers), ...conditionsOf(headers) };
   const written = await writes.write(path, bodyOf(call), options);
-  const fields = [...written.fields, ...orderFields(written)];
+  const fields = [...written.fields];
   const checksum = written.checksum && checksumField(written.checksum);
   if (checksum && !fields.some(([name]) => name === checksum[0])) fields.push(checksum);
   return { status: 200, headers: [...fields, ['content-length', '0']] };
@@ -28,7 +28,7 @@ export async function putObject(call: WriteCall, part?: Part): Promise<S3Respons
 export async function deleteObject(call: WriteCall): Promise<S3Response> {
   const { writes, path, principal, headers } = call;
   const deleted = await writes.delete(path, { principal, ifMatch: headers.find('if-match') });
-  return { status: 204, headers: [...deleted.fields, ...orderFields(deleted)] };
+  return { status: 204, headers: deleted.fields };
 }
 
 /** Many keys in one request, each with its own result. */
@@ -59,6 +59,5 @@ export async function deleteObjects(
     if (error) errors.set(key, toWriteError(fromWireError(error)));
   }
   const outcomes = keys.map((key) => ({ key, error: errors.get(key) }));
-  const response = xmlResponse(200, deletedXml(outcomes, isQuiet));
-  return { ...response, headers: [...orderFields(deleted), ...response.headers] };
+  return xmlResponse(200, deletedXml(outcomes, isQuiet));
 }

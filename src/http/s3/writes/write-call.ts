@@ -1,9 +1,8 @@
 /** What all kinds of requests that write share: the path of their key, and the fields of their responses. */
 import type { Field } from '../../../base/http/header-map.ts';
-import { UNORDERED_HEADER } from '../../../base/http/write-headers.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
-import type { Ordered, Writes, Written } from '../../../write/objects/writes.ts';
+import type { Writes, Written } from '../../../write/objects/writes.ts';
 import { pathOf, type Bucket } from '../../../contract/buckets.ts';
 import type { Call } from '../authenticator.ts';
 import { xmlResponse, type S3Response } from '../message.ts';
@@ -26,10 +25,6 @@ export function writtenPath(bucket: Bucket, key: string): string {
   throw new S3Error('AccessDenied', `The key is outside the stores of ${bucket.name}.`);
 }
 
-export function orderFields({ isOrdered }: Ordered): Field[] {
-  return isOrdered ? [] : [[UNORDERED_HEADER, 'true']];
-}
-
 /** The response to a write whose ETag comes in a document. */
 export async function resultOf(
   writing: Promise<Written>,
@@ -40,7 +35,7 @@ export async function resultOf(
     throw toWriteError(thrown);
   });
   const document = xmlResponse(200, xmlOf(written));
-  const fields = [...more, ...withoutEtag(written.fields), ...orderFields(written)];
+  const fields = [...more, ...withoutEtag(written.fields)];
   return { ...document, headers: [...fields, ...document.headers] };
 }
 

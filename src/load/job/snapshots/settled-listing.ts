@@ -49,7 +49,7 @@ interface Parts {
   readonly attempts: Attempts;
   readonly signals: TaskSignals;
   readonly clock: Clock;
-  readonly numberWrites: (spec: JobSpec) => Promise<number>;
+  readonly lastChange: () => number;
 }
 
 /** The load fails when the store has outdated so many of its passes. */
@@ -110,7 +110,7 @@ export async function listAgain(
 ): Promise<Settled | undefined> {
   // Before the listing too, since the instant that both listings prove lies between them.
   if (!(await hasMarker(parts))) return undefined;
-  let afterChange = await parts.numberWrites(parts.spec);
+  let afterChange = parts.lastChange();
   const growing = pass?.names && pass;
   const wasListed = pass?.names?.matcher();
   const accepts: FileFilter = (file) => {

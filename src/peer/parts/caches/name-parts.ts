@@ -3,7 +3,6 @@ import { KnownNames } from '../../../read/engine/listing/known-names.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
 import type { FileReader } from '../../../read/engine/file-reader.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import { reachesMajority } from '../../../coordination/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import type { ReadLink } from '../../../read/engine/sources/read-link.ts';
@@ -31,10 +30,6 @@ export function openNames(context: Context, files: () => FileReader): KnownNames
     changes,
     ranges: ringRangesOf({ calls: cluster.calls, state: cluster.state }),
     guestNames: order.guestNames,
-    currency: order.currency,
-    missedWrites: order.missedWrites,
-    lease: order.lease,
-    reachesMajority: () => reachesMajority(cluster),
   });
   const names = new KnownNames({
     state,
@@ -45,8 +40,7 @@ export function openNames(context: Context, files: () => FileReader): KnownNames
     listAsRead: (request, leftOut) => files().recordsAsRead(request, leftOut),
     mayTell: (path) => files().mayTrustCaches(path),
     changes,
-    mayLackWrites: ({ proof }, path) =>
-      compat?.isWrittenSince(proof.submittedMs, path) === true || basis.mayHaveMissedWrites(path),
+    mayLackWrites: ({ proof }, path) => compat?.isWrittenSince(proof.submittedMs, path) === true,
     askForWrites: () => compat?.learnNotes() ?? Promise.resolve(),
     clock: local.clock,
     onBrowse: () => {

@@ -272,10 +272,7 @@ export async function formCluster(options: FormOptions): Promise<ClusterParts> {
     random: random(),
   });
   closer.own('guests', host);
-  const roll = closer.own(
-    'roll of guests',
-    new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer }),
-  );
+  const roll = new GuestRoll({ self, clock, calls: guestCalls, state, proposer });
   proposer.preparers.push(roll);
   return {
     self,

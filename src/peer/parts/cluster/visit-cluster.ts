@@ -132,8 +132,7 @@ export async function visitCluster(
     hasOldGuests: () => roll.hasOldGuests(),
   });
   const ring = new RingView(self, readState, linkView(network, config.liveness, clock), zone);
-  const roll = new GuestRoll({ self, network, leader, clock, calls: guestCalls, state, proposer });
-  closer.own('roll of guests', roll);
+  const roll = new GuestRoll({ self, clock, calls: guestCalls, state, proposer });
   const storedMarks = saved && new GuestMarks(state, changes, saved.progress);
   follower.start(saved?.ahead);
   if (members.length > 0)

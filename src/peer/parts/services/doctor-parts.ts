@@ -13,10 +13,12 @@ import type { HealthService } from '../../../services/health-service.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 import { troublesOf } from '../access-parts.ts';
 import type { UsageService } from '../../../services/usage-service.ts';
+import type { ChangeParts } from '../write/change-parts.ts';
 
 interface Context {
   readonly wiring: Wiring;
   readonly rules: KnowsLive;
+  readonly order: Pick<ChangeParts, 'laterWrites'>;
   readonly services: {
     readonly cluster: ClusterService;
     readonly health: HealthService;
@@ -56,6 +58,7 @@ export function openDoctor(context: Context): DoctorService {
     schedules: () => services.schedules.known(),
     principals: () => access.list?.principals ?? [],
     rules: context.rules,
+    laterWrites: context.order.laterWrites,
     probePort: links.probePort,
     machine: peer.machine || machine.name,
     stalls: local.stalls,

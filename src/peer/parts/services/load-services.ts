@@ -10,7 +10,6 @@ import { NamedJobService } from '../../../services/snapshots/named-job-service.t
 import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { SnapshotService } from '../../../services/snapshots/snapshot-service.ts';
 import { VerifyService } from '../../../services/verify-service.ts';
-import type { RecordedSpec } from '../../../cluster/state/records/job-record.ts';
 import { snapshotSetAt } from '../../../cluster/state/snapshots/snapshot-record.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { HubRepositories } from '../../../http/hub/repositories.ts';
@@ -27,7 +26,7 @@ import type { ChangeParts } from '../write/change-parts.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly order: Pick<ChangeParts, 'writes' | 'steps' | 'laterWrites'>;
+  readonly order: Pick<ChangeParts, 'steps' | 'laterWrites'>;
   readonly readLink: ReadLink;
   readonly repair: Pick<RepairParts, 'risks' | 'ranges'>;
   readonly rules: RulesInForce;
@@ -60,7 +59,6 @@ export function openLoadServices(context: Context): LoadServices {
   const random = local.random();
   const readState = () => state.current;
   const newJobId = () => jobId(newId());
-  const untilNumbered = (spec: RecordedSpec) => order.writes.untilNumbered(spec);
   const isSkipped = (path: string): boolean => rules.freshnessOf(path) === 'skip';
   const isCached = (path: string) => local.cached.has(path);
   const first = new FirstMembers({
@@ -116,7 +114,6 @@ export function openLoadServices(context: Context): LoadServices {
     times: jobs.times,
     expectLoad: local.movers.expectLoad,
     expectFetches: local.movers.expectFetches,
-    untilNumbered,
     newJobId,
     activeMaxCount: load.maxActiveJobs,
     stores,
@@ -166,7 +163,6 @@ export function openLoadServices(context: Context): LoadServices {
     keeper: context.reads.checks.keeper,
     ring,
     limits,
-    untilNumbered,
     stores,
     clock,
     isSkipped,

@@ -105,6 +105,7 @@ export function openServices(context: Context): ServiceParts {
     state: readState,
     mounted: local.mounted,
     catchUp: () => untilCaughtUp({ calls, leader, consensus, clock }),
+    queue: order.queue,
     clock,
     calls,
     proposer,
@@ -131,6 +132,7 @@ export function openServices(context: Context): ServiceParts {
     readers: openReaders(wiring, reads, rules, plans),
     doctor: openDoctor({
       wiring,
+      order,
       rules,
       services: { cluster: status.cluster, health: status.health, schedules, usage },
     }),
@@ -191,11 +193,6 @@ function openChangeFeed({ wiring, order, rules, jobs: { deadVersions } }: Contex
   });
   local.mounted.onChange(() => changes.storesChanged());
   cluster.changes.onChange((news) => {
-    for (const path of news.unsure) {
-      changes.changed(path);
-      // An intent that changes its file ends with a change of its own.
-      if (!cluster.changes.isOpen(path)) deadVersions.written(path);
-    }
     for (const { path, kind, result } of news.files) {
       changes.changed(path);
       deadVersions.written(path, kind === 'delete' || result?.file === null);

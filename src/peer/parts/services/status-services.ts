@@ -69,14 +69,12 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
   });
   const readiness = new PathReadiness({
     // Guests copy the current snapshot of a live store too.
-    files: { list: (request) => files.listPublished(request), find: (path) => files.find(path) },
+    files: { list: (request) => files.listPublished(request) },
     stores,
     cache: local.cache,
     state: readState,
     changes: cluster.changes,
     laterWrites: order.laterWrites,
-    currency,
-    missedWrites: order.missedWrites,
     compileFilters,
     ownCopy: order.ownCopy,
     names: reads.names,

@@ -1,12 +1,9 @@
 /**
- * Opens the log of changes on this peer: its lease, its catalogue as changes leave it, and the steps of
- * writes and snapshots.
+ * Opens the log of changes on this peer: its lease, its catalogue as changes leave it, and what enters
+ * changes, writes and steps of snapshots.
  */
-import { linkResolver } from '../../../read/rights/link-rights.ts';
-import { isGuestId } from '../../../base/ids.ts';
-import { ChangeGroups } from '../../../write/changes/change-groups.ts';
 import { ChangeQueue } from '../../../write/changes/change-queue.ts';
-import type { ChangeFiles } from '../../../write/changes/io/change-files.ts';
+import type { SweptFile } from '../../../write/changes/io/swept-file.ts';
 import { LeaderLine } from '../../../versions/leases/leader-line.ts';
 import { LeaseGrants } from '../../../versions/leases/lease-grants.ts';
 import type { FollowedMounts } from '../../../stores/mounts.ts';
@@ -16,28 +13,20 @@ import { RecordChecker } from '../../../versions/checks/record-checker.ts';
 import { RepairedCatalog } from '../../../versions/checks/repaired-catalog.ts';
 import { type CopyParts, openCopyParts } from '../caches/copy-parts.ts';
 import { RecordSweep } from '../../../versions/record-sweep.ts';
-import { SnapshotWrites } from '../../../write/snapshots/snapshot-writes.ts';
 import { openSteps, type StepParts } from '../../../write/snapshots/steps.ts';
 import { SweptCatalog } from '../../../versions/swept-catalog.ts';
-import { UnorderedChanges } from '../../../write/changes/unordered-changes.ts';
-import { WriteOrder } from '../../../write/changes/write-order.ts';
+import { WriteLog } from '../../../write/write-log.ts';
 import { Currency, CUT_OFF } from '../../../versions/leases/currency.ts';
-import { MissedWrites } from '../../../versions/leases/missed-writes.ts';
-import type { LaterWrites } from '../../../read/snapshots/written-files.ts';
-import { hasLinks } from '../../../stores/table.ts';
+import { NO_LATER_WRITES, type LaterWrites } from '../../../read/snapshots/later-writes.ts';
 import { votersOf } from '../../../coordination/quorum.ts';
 import type { Translations } from '../../earlier-releases.ts';
 import { shareLease } from '../../../versions/leases/guest-leases.ts';
-import { knowsStart } from '../../../cluster/state/records/member.ts';
-import type { WriteResultsOptions } from '../../../write/changes/write-results.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
-import { hasEnded } from '../../../cluster/membership/ended-starts.ts';
-import { loadedAmong } from '../../../write/changes/loaded-files.ts';
-import { objectIn, writableMountsOf } from '../../../write/changes/written-stores.ts';
+import { objectIn } from '../../../versions/checks/object-in-store.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly files: ChangeFiles;
+  readonly swept: SweptFile;
   readonly followed: FollowedMounts;
   /** Undefined: all peers and all stored data are of this version. */
   readonly compat: Translations | undefined;
@@ -50,24 +39,21 @@ export interface ChangeParts extends CopyParts {
   readonly repaired: RepairedCatalog;
   readonly lease: ReadLease;
   readonly currency: Currency;
-  readonly missedWrites: MissedWrites;
-  readonly writes: WriteOrder;
+  readonly queue: ChangeQueue;
+  readonly writes: WriteLog;
   readonly steps: StepParts;
   readonly laterWrites: LaterWrites;
-  /** Must be called after each change of this peer's mounts. */
-  readonly takeMounts: () => void;
 }
 
 export function openChangeParts(context: Context): ChangeParts {
-  const { files, compat } = context;
-  const { local, cluster, metrics, closer, logger } = context.wiring;
+  const { swept, compat } = context;
+  const { local, cluster, closer, logger } = context.wiring;
   const { stores, clock } = local;
   const { ring, state, changes } = cluster;
-  const catalog = new SweptCatalog(local.catalog, changes, files.swept.stored);
+  const catalog = new SweptCatalog(local.catalog, changes, swept.stored);
   const objectAtStore = (path: string) => objectIn(stores, path, clock);
   const line = new LeaderLine(cluster);
   const members = () => ring.readPlacement().members;
-  const writableMounts = () => writableMountsOf(stores);
   new LeaseGrants({
     calls: cluster.calls,
     consensus: cluster.consensus,
@@ -78,17 +64,8 @@ export function openChangeParts(context: Context): ChangeParts {
     clock,
     isSlow: (member) => ring.isSlow(member),
   });
-  const lease = closer.own('lease of reads', openLease(context, line, writableMounts));
+  const lease = closer.own('lease of reads', openLease(context, line));
   const currency = openCurrency(context, line, lease);
-  const missedWrites = new MissedWrites({
-    lease,
-    currency,
-    isGuest: isGuestId(cluster.self),
-    reach: local.reach,
-    onRead: (source) => {
-      metrics.count('reads_without_lease_total', { source });
-    },
-  });
   const placement = () => ring.readPlacement();
   const checker = new RecordChecker({
     self: cluster.self,
@@ -105,7 +82,7 @@ export function openChangeParts(context: Context): ChangeParts {
   closer.own('flagged records', new FlaggedRecords({ catalog, changes, state, clock, checker }));
   const sweep = closer.own(
     'sweep of records',
-    new RecordSweep({ catalog, changes, state, clock, logger, save: files.swept.save }),
+    new RecordSweep({ catalog, changes, state, clock, logger, save: swept.save }),
   );
   const repaired = new RepairedCatalog({
     self: cluster.self,
@@ -114,19 +91,18 @@ export function openChangeParts(context: Context): ChangeParts {
     repairs: local.catalog.repairs,
     sweep,
   });
-  const { queue, writes } = openWrites(
-    context,
-    { line, writableMounts, objectAtStore },
-    { lease, currency },
+  const sender = { writer: cluster.self, generation: local.identity.generation };
+  const queue = closer.own(
+    'order of changes',
+    new ChangeQueue({ sender, calls: cluster.calls, line, currency, clock, logger }),
   );
   const steps = openSteps({
     state: () => state.current,
     calls: cluster.calls,
     reachable: () => members().filter(ring.readPlacement().isReachable),
-    writes,
+    queue,
     lease,
   });
-  const laterWrites = new SnapshotWrites(changes, logger);
   compat?.orderUnsent(queue);
   const { ownCopy, guestNames } = openCopyParts({ cluster, catalog, repaired, clock });
   return {
@@ -137,14 +113,10 @@ export function openChangeParts(context: Context): ChangeParts {
     guestNames,
     lease,
     currency,
-    missedWrites,
-    writes,
+    queue,
+    writes: new WriteLog({ queue, state, stores }),
     steps,
-    laterWrites: compat?.laterWrites(laterWrites) ?? laterWrites,
-    takeMounts: () => {
-      lease.takeMounts();
-      writes.takeMounts();
-    },
+    laterWrites: compat?.laterWrites() ?? NO_LATER_WRITES,
   };
 }
 
@@ -158,7 +130,6 @@ function openLease(
     followed,
   }: Context,
   line: LeaderLine,
-  writableMounts: () => string[],
 ): ReadLease {
   const { state, changes } = cluster;
   const { calls, host, follower } = cluster.guests;
@@ -168,7 +139,6 @@ function openLease(
     calls: cluster.calls,
     changes,
     followed,
-    writableMounts,
     clock,
     askHost: follower && ((peer) => calls.lease.ask(peer, null)),
     line: follower ? new LeaderLine({ leader: () => follower.host, consensus: follower }) : line,
@@ -196,76 +166,4 @@ function openCurrency(context: Context, line: LeaderLine, lease: ReadLease): Cur
     else logger.info('this peer no longer counts as cut off');
   });
   return closer.own('questions to the voters', currency);
-}
-
-function openWrites(
-  { wiring: { local, cluster, metrics, closer, logger }, files }: Context,
-  {
-    line,
-    writableMounts,
-    objectAtStore,
-  }: Pick<WriteResultsOptions, 'objectAtStore'> & {
-    readonly line: LeaderLine;
-    readonly writableMounts: () => string[];
-  },
-  { lease, currency }: Pick<ChangeParts, 'lease' | 'currency'>,
-): { readonly queue: ChangeQueue; readonly writes: WriteOrder } {
-  const { stores, clock, identity } = local;
-  const { self, ring, state, changes, calls } = cluster;
-  const { generation } = identity;
-  let sequence = 0;
-  const nextHead = () => ({
-    writer: self,
-    generation,
-    sequence: ++sequence,
-    mounts: writableMounts(),
-  });
-  const queue = new ChangeQueue({ calls, line, currency, clock, logger, nextHead });
-  closer.own('order of changes', queue);
-  const unordered = new UnorderedChanges({
-    self,
-    calls,
-    changes,
-    clock,
-    queue,
-    journal: files.journal,
-    shared: local.shared,
-    mountOf: (path) => lease.mountOf(path),
-    isCurrent: () => {
-      lease.want();
-      return lease.leftMs > 0;
-    },
-    hasEnded: (start) => hasEnded(cluster, start),
-  });
-  closer.own('unordered changes', unordered);
-  const resolve = linkResolver(stores, clock);
-  const writes = new WriteOrder({
-    self,
-    calls,
-    changes,
-    currency,
-    writableMounts,
-    queue,
-    state,
-    results: { state, clock, objectAtStore, loadedAmong: (paths) => loadedAmong(cluster, paths) },
-    isAnnounced: () => knowsStart(state.current, self, generation),
-    inReach: new ChangeGroups({
-      nextHead,
-      send: (take) => {
-        const peers = new Set([self, ...ring.readPlacement().members]);
-        return calls.changesTell.askAll([...peers], take()).then(() => true);
-      },
-    }),
-    // The leader may end the intents of a guest that still has a lease from its host.
-    mayLeaveEnds: () => !isGuestId(self) && lease.leftMs > 0,
-    targetsOf: async (paths) => {
-      const links = paths.filter(hasLinks);
-      const targets = await Promise.all(links.map((path) => resolve(path)));
-      return targets.flatMap((target, at) => (target === links[at] ? [] : (target ?? [])));
-    },
-    onUnordered: () => {
-      metrics.count('writes_unordered_total', {});
-    },
-  });
-  return { queue, writes };
 }

@@ -51,7 +51,7 @@ export function openRemovals(
     // A slow member gets a mark, as a silent one does.
     ring: { readPlacement: () => withoutSlow(ring.readPlacement()) },
     readers,
-    writes: order.writes,
+    queue: order.queue,
     jobOrder: cluster.jobOrder,
     versionAtStore: versionsAt(stores, clock),
   });

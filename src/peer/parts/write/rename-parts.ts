@@ -12,7 +12,7 @@ import { renamerOfHost } from '../../../coordination/host-renamer.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly order: Pick<ChangeParts, 'writes' | 'currency'>;
+  readonly order: Pick<ChangeParts, 'writes' | 'queue' | 'currency'>;
   readonly reads: Pick<ReadParts, 'files' | 'gate'>;
   readonly pauses: Pauses;
   readonly kept: KeptWrites;
@@ -31,9 +31,14 @@ export function openRenameParts(context: Context): RenameParts {
     renamer: cluster.guests.follower
       ? renamerOfHost(cluster, local.clock, pauses)
       : openRenamer(context),
-    notices: refusingAbandoned(pauses, (paths, kind) =>
-      reads.gate.beforeWrite(paths).then(() => order.writes.begin(paths, kind)),
-    ),
+    notices: refusingAbandoned(pauses, {
+      begin: async (paths) => {
+        // Only a peer that is current knows all open renames.
+        await order.currency.catchUp();
+        await reads.gate.beforeWrite(paths);
+      },
+      end: (paths, kind) => order.writes.add(paths, kind),
+    }),
   };
 }
 
@@ -63,6 +68,7 @@ function openRenamer(context: Context): Renamer {
     state,
     stores,
     writes: order.writes,
+    queue: order.queue,
     bytes: local.movers.byteWork,
     cachedBelow: (directory) => files.cachedBelow(directory),
     onMoved: (moved) => kept.stored(moved),

@@ -1,6 +1,6 @@
 /**
  * The names of a loaded path, for the time in which its store is away: the files of its last successful
- * load, those that the load left out, and those that were written through a peer since (`later-names.ts`).
+ * load, those that the load left out, and those that the log has as written since (`later-names.ts`).
  * A page is whole, or there is none. So the records on the reachable members have to add up to the load's
  * count, and no write with an unknown result may concern the page.
  *
@@ -14,7 +14,6 @@ import { isMarked } from '../../../cluster/state/records/changes.ts';
 import {
   provedLoadOf,
   recordsAround,
-  touches,
   type ProvedRecord,
 } from '../../../cluster/state/records/loaded-paths.ts';
 import {
@@ -49,10 +48,7 @@ import type { DirectoryLevel, LevelScan } from '../records/level-scan.ts';
 
 export interface KnownNamesOptions {
   readonly state: () => ClusterState;
-  readonly changes: Pick<
-    ChangesInForce,
-    'changingPaths' | 'unordered' | 'isUnordered' | 'isWrittenSince'
-  >;
+  readonly changes: Pick<ChangesInForce, 'isWrittenSince'>;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
   readonly list: (request: LevelScan, leftOut?: SkippedMembers) => Promise<FilePage>;
   /** The same for a page that a client is shown. */
@@ -111,7 +107,6 @@ export class KnownNames {
   async browse(request: BrowseRequest): Promise<NameLevel | undefined> {
     const { prefix, delimiter, linksWithin, after = '' } = request;
     const page = await this.#ifCounted(directoryIn(prefix), async (_, later) => {
-      const unsure = this.#unsurePaths(later);
       const list = (asked: ListRequest): Promise<ListPage> =>
         this.#page({ ...asked, limit: request.limit + 1 }, later, {
           prefix,
@@ -134,7 +129,7 @@ export class KnownNames {
       const isOpenMark = later.directories.some(
         (mark) => isMarked(mark, prefix) || isOpen(`${mark.path}/`),
       );
-      const isSure = ![...unsure, ...this.#unsurePaths(later)].some(isOpen);
+      const isSure = !unsurePathsOf(later).some(isOpen);
       return isSure && !isOpenMark ? level : undefined;
     });
     if (page) this.#options.onBrowse();
@@ -144,10 +139,9 @@ export class KnownNames {
   /** Whether it is known that there is no file of this name. */
   async lacks(path: string): Promise<boolean> {
     const lacks = await this.#ifCounted(path, async (_, later) => {
-      const unsure = this.#unsurePaths(later);
       const { objects } = await this.#page({ root: path, limit: 1 }, later);
       const isOpen =
-        [...unsure, ...this.#unsurePaths(later)].includes(path) ||
+        unsurePathsOf(later).includes(path) ||
         later.directories.some((mark) => isMarked(mark, path));
       return !isOpen && objects[0]?.path !== path;
     });
@@ -229,10 +223,9 @@ export class KnownNames {
 
   /** The load that has seen all names at the path but the written ones. */
   #loadOf(path: string): ProvedRecord | undefined {
-    const { state, changes, mayTell, mayLackWrites } = this.#options;
+    const { state, mayTell, mayLackWrites } = this.#options;
     const load = mayTell(path) ? provedLoadOf(state(), path) : undefined;
-    if (!load?.proof.leftOut || mayLackWrites(load, path) || changes.isUnordered(path))
-      return undefined;
+    if (!load?.proof.leftOut || mayLackWrites(load, path)) return undefined;
     if (load.proof.addedCount === 0) return load;
     // Another load may have brought names that this one did not count, unless it has loaded written files.
     const { written } = this.#later(load);
@@ -250,13 +243,6 @@ export class KnownNames {
     return laterNamesOf(load, this.#options.state().changes);
   }
 
-  /** The files that may or may not exist. */
-  #unsurePaths({ written }: LaterNames): string[] {
-    const { changes } = this.#options;
-    const unknown = [...written.keys()].filter((path) => written.get(path) === undefined);
-    return [...unknown, ...changes.changingPaths(), ...changes.unordered.changed.keys()];
-  }
-
   /** All that a count depends on. A change elsewhere may outdate a symbolic link. */
   #view(load: ProvedRecord): string {
     const { lastFree, changes, loadMarks, members } = this.#options.state();
@@ -271,9 +257,6 @@ export class KnownNames {
     const { clock } = this.#options;
     const kept = this.#counts.get(load);
     if (kept?.view === view && clock.nowMs() < kept.untilMs) return kept.isComplete;
-    const isWritten = this.#options.changes
-      .changingPaths()
-      .some((path) => touches(load.paths, path));
     // A member that has come back meanwhile may have had some of the records.
     const isComplete = this.#options
       .askForWrites()
@@ -284,14 +267,16 @@ export class KnownNames {
       );
     const count = { view, untilMs: Infinity, isComplete };
     this.#counts.set(load, count);
-    void isComplete.then((is) => {
-      // A write hides its record while it is under way, also if the store refuses it in the end.
-      count.untilMs = isWritten && !is ? -Infinity : clock.nowMs() + COUNT_KEPT_MS;
-    });
+    void isComplete.then(() => (count.untilMs = clock.nowMs() + COUNT_KEPT_MS));
     return isComplete;
   }
 
   #asked(): PeerId[] {
     return this.#options.reachable().filter((peer) => !this.#leftOut.has(peer));
   }
+}
+
+/** The files that may or may not exist. */
+function unsurePathsOf({ written }: LaterNames): string[] {
+  return [...written.keys()].filter((path) => written.get(path) === undefined);
 }

@@ -17,7 +17,6 @@ import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
-import type { MissedWrites } from '../../../versions/leases/missed-writes.ts';
 import type { Differences } from '../checks/differences.ts';
 import { RecordTest, type RecordTestOptions } from '../checks/record-test.ts';
 import { shareFor, type Wanted } from './wanted.ts';
@@ -82,7 +81,6 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly pages: RecordTestOptions['pages'];
   readonly differences: RecordTestOptions['differences'] &
     Pick<Differences, 'horizonAt' | 'inPage'>;
-  readonly missedWrites: Pick<MissedWrites, 'isCurrent' | 'fromStore' | 'followsWrites'>;
 }
 
 export interface MarkedFile extends FoundFile {
@@ -156,11 +154,11 @@ export abstract class FileFinder {
     const mark = this.#options.shared.marks.now(hashOfText(path));
     const ofPath = this.#factsOf(path);
     const search = decide(ofPath) === 'bypass' ? {} : await this.#records.find(path);
-    const facts = { ...ofPath, record: this.#recordFactOf(path, search.record) };
+    const facts = { ...ofPath, record: this.#recordFactOf(search.record) };
     const found = await this.#carryOut({ ...search, path, facts, mark, wanted });
     if (!this.isLive(path)) return found;
     const isShared = search.isOwn && facts.record === 'holds' && found.source === 'catalog';
-    return this.#withMark({ ...found, isLive: true }, isShared ? mark : undefined);
+    return withMark({ ...found, isLive: true }, isShared ? mark : undefined);
   }
 
   isLive(path: string): boolean {
@@ -174,7 +172,7 @@ export abstract class FileFinder {
   async findAgain(path: string, version: string): Promise<MarkedFile> {
     if (!this.isLive(path)) return this.find(path, { opened: version });
     const { record } = await this.#records.find(path);
-    const fact = this.#recordFactOf(path, record);
+    const fact = this.#recordFactOf(record);
     if (fact === 'holds' && record?.version === version) return { ...record, source: 'catalog' };
     const seen = this.#heads.peek(path);
     const isKnown = seen?.version === version && fact !== 'corrupt';
@@ -183,37 +181,27 @@ export abstract class FileFinder {
 
   /** What a read does if this is the best record of the file. */
   decisionOf(path: string, record?: FileRecord, more?: FileFacts): Decision {
-    return decide({ ...this.#factsOf(path), record: this.#recordFactOf(path, record), ...more });
+    return decide({ ...this.#factsOf(path), record: this.#recordFactOf(record), ...more });
   }
 
   #factsOf(path: string): FileFacts {
-    const { freshnessOf, missedWrites } = this.#options;
-    return {
-      freshness: freshnessOf(path),
-      mayLackWrites: !missedWrites.isCurrent(path),
-    };
+    return { freshness: this.#options.freshnessOf(path) };
   }
 
-  #recordFactOf(path: string, record: FileRecord | undefined): FileFacts['record'] {
-    const { changes } = this.#options;
-    const fact = record && recordFactOf(record, changes);
-    return fact ?? (changes.isChanging(path) ? 'changing' : undefined);
+  #recordFactOf(record: FileRecord | undefined): FileFacts['record'] {
+    return record && recordFactOf(record, this.#options.changes);
   }
 
   async #carryOut(lookup: Lookup): Promise<MarkedFile> {
-    const { missedWrites, metadataMaxAgeMs = 0, atLoadedCommit } = this.#options;
+    const { metadataMaxAgeMs = 0, atLoadedCommit } = this.#options;
     const { path, facts, record, wanted } = lookup;
     const decision = decide(facts);
     const confirm = (maxAgeMs = 0) => this.store.confirm(path, record, maxAgeMs);
     if (decision === 'serve' && record) return this.#tested(record, lookup);
     if (decision === 'avoid' && record) return this.store.avoid(record);
-    if (decision === 'bypass' || decision === 'confirm now') return confirm();
+    if (decision === 'bypass') return confirm();
     if (decision === 'revalidate' && typeof facts.freshness === 'object')
       return confirm(facts.freshness.revalidateAfterMs);
-    if (decision === 'try to confirm') {
-      const found = await missedWrites.fromStore(path, () => confirm());
-      return found ?? this.#carryOut({ ...lookup, facts: { ...facts, mayLackWrites: false } });
-    }
     if (decision === 'confirm') return confirm(metadataMaxAgeMs);
     if (wanted.by && !this.#heads.seenVersionOf(path) && (await this.isLoadedDirectory(path)))
       throw directoryError(path);
@@ -231,7 +219,7 @@ export abstract class FileFinder {
     const found = object
       ? this.store.confirmed(object, record)
       : { ...record, source: 'catalog' as const };
-    return this.#withMark(found, found.source === 'catalog' ? isOwn && mark : undefined);
+    return withMark(found, found.source === 'catalog' ? isOwn && mark : undefined);
   }
 
   async #lookUp(
@@ -261,11 +249,6 @@ export abstract class FileFinder {
   /** Whether a reader may yet get the answer of a lookup that is older than this moment. */
   protected hasRecentLookups(): boolean {
     return this.#heads.isInUse(this.#options.metadataMaxAgeMs ?? 0);
-  }
-
-  /** A change makes the threads forget its own path only, and no link that leads there. */
-  #withMark(found: FoundFile, mark: Mark | undefined): MarkedFile {
-    return mark && !this.#options.missedWrites.followsWrites(found) ? { ...found, mark } : found;
   }
 
   /** For a peer that has found no record of a loaded file. Undefined: it has to ask the store itself. */
@@ -352,16 +335,15 @@ export abstract class FileFinder {
    * @param record a plain one in the catalogue of this peer, or one that a snapshot shows at its path
    */
   isServed(record: FileRecord): boolean | 'live' {
-    const { missedWrites, stores } = this.#options;
+    const { stores } = this.#options;
     const { path } = record;
     if (!stores.mounts.some((mount) => isAtOrBelow(mount, path))) return false;
     if (record.snapshot !== undefined) return true;
-    if (record.space !== undefined || missedWrites.followsWrites(record)) return false;
-    // The threads look at the lease themselves.
-    const decision = this.decisionOf(path, record, { mayLackWrites: false });
+    if (record.space !== undefined) return false;
+    const decision = this.decisionOf(path, record);
     if (decision === 'serve') return this.#records.isOwn(record);
     const isLive = decision === 'revalidate' && this.isLive(path);
-    const holds = isLive && this.#recordFactOf(path, record) === 'holds';
+    const holds = isLive && this.#recordFactOf(record) === 'holds';
     return holds && this.#records.isOwn(record) && 'live';
   }
 
@@ -419,7 +401,7 @@ export abstract class FileFinder {
     { afterChange: _change, afterFree: _free, ...record }: FileRecord,
     mark?: Mark,
   ): MarkedFile {
-    return this.#withMark({ ...record, source: 'ufs' }, mark);
+    return withMark({ ...record, source: 'ufs' }, mark);
   }
 
   #firstHomeOf(path: string): PeerId | undefined {
@@ -439,7 +421,7 @@ export abstract class FileFinder {
   async keptRecordOf(path: string): Promise<FoundFile | undefined> {
     if (!this.mayTrustCaches(path)) return undefined;
     const { record } = await this.#records.find(path);
-    const decision = this.decisionOf(path, record, { mayLackWrites: false, snapshot: undefined });
+    const decision = this.decisionOf(path, record, { snapshot: undefined });
     if (decision === 'serve' && record) return { ...record, source: 'catalog' };
     return decision === 'remember' ? this.#keptVersion({ path }) : undefined;
   }
@@ -448,4 +430,8 @@ export abstract class FileFinder {
   protected async dropKeptVersion({ path, version }: FileRecord): Promise<void> {
     await this.#keptVersion({ path, lost: version });
   }
+}
+
+function withMark(found: FoundFile, mark: Mark | undefined): MarkedFile {
+  return mark ? { ...found, mark } : found;
 }

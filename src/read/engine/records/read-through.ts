@@ -62,7 +62,7 @@ export class ReadThroughRecords {
   }
 
   /**
-   * The record that holds, or else a new one. Undefined: the file is changing.
+   * The record that holds, or else a new one. Undefined: the file has changed meanwhile.
    * @param ask gives the version of the store
    * @throws what `ask` throws
    */

@@ -10,15 +10,9 @@ import type { PeerId } from '../../../base/ids.ts';
 import { recordFactOf, type FileFacts } from '../../../versions/decide.ts';
 
 export interface KnownChanges {
-  /** The paths of all writes that are under way. */
-  changingPaths(): readonly string[];
   standingOf(record: FileRecord): Standing;
-  /** Whether a change that has ended may have come after the load of the file. */
-  isSuperseded(record: FileRecord): boolean;
   /** False while this peer has yet to carry out a free of the path. */
   mayStore(file: Pick<FileRecord, 'path'>): boolean;
-  /** Whether a write of the path is under way. */
-  isChanging(path: string): boolean;
   /** Whether a load that this peer has missed puts its own record in doubt. */
   isBehind(record: FileRecord): boolean;
 }

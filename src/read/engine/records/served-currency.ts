@@ -79,7 +79,7 @@ export class ServedCurrency {
 
   /** Keeps the records of the serving threads true. */
   protected followChanges(): void {
-    const { shared, served, state, changes, mounted, lease, steps, onFreshness } = this.#options;
+    const { shared, served, state, changes, mounted, steps, onFreshness } = this.#options;
     // The view follows the steps.
     changes.onChange(({ marks, roots, guestRoots = [] }) => {
       for (const root of [...marks.map(({ path }) => path), ...roots, ...guestRoots])
@@ -101,8 +101,5 @@ export class ServedCurrency {
       if (current.snapshotSteps !== snapshotSteps) shared.takeLease('root', steps.knownForMs);
       ({ snapshotSteps } = current);
     });
-    lease.onMounts = () => {
-      served.changed();
-    };
   }
 }

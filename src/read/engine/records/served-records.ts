@@ -75,8 +75,6 @@ export interface ServedRecordsOptions {
   readonly mayLackAttributes: () => boolean;
   /** The header lines that most responses with the file have. Undefined: they cannot be sent. */
   readonly linesOf: (record: DescribedFile) => string | undefined;
-  /** Whether the mount of a path takes writes. After a change, call `changed`. */
-  readonly takesWrites: (path: string) => boolean;
   readonly clock: Clock;
 }
 
@@ -284,16 +282,16 @@ export class ServedRecords {
   #putLive(record: FileRecord): void {
     const { attributes = [] } = record;
     const more = { attributes, hasOwnAttributes: 'attributes' in record, isLive: true } as const;
-    this.#options.shared.put(Object.assign({}, record, more), '', true);
+    this.#options.shared.put(Object.assign({}, record, more));
   }
 
   #put(record: DescribedFile): void {
-    const { shared, snapshots, linesOf, takesWrites } = this.#options;
+    const { shared, snapshots, linesOf } = this.#options;
     const lines = record.lacksAttributes === true ? undefined : linesOf(record);
     const isBelowRoot = record.snapshot !== undefined && !snapshotPlaceOf(record.path);
     const root = isBelowRoot ? snapshots.rootOf(record.path) : undefined;
     if (root === undefined) {
-      shared.put(record, lines, takesWrites(record.path));
+      shared.put(record, lines);
       return;
     }
     if (!shared.roots.snapshotsAt(root))

@@ -1,8 +1,7 @@
 /**
  * Follows what decides which records the serving threads may use, and has those forgotten that a change
  * concerns. The ring and the mounts concern all of them, but a join only the plain ones, a freshness rule or a snapshot only its path, and
- * other rules none. The log of changes has the paths of writes and frees, but tells of none when a directory takes
- * the place of the written files in it.
+ * other rules none. The log of changes has the paths of writes and frees.
  */
 import type { PeerId } from '../../../base/ids.ts';
 import { isOnRing } from '../../../cluster/state/records/member.ts';
@@ -25,7 +24,6 @@ type Viewed = Pick<
   ClusterState,
   'format' | 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'
 >;
-type Trees = ClusterState['changes']['laterTrees'];
 
 export interface ServedViewOptions {
   readonly self: PeerId;
@@ -38,7 +36,7 @@ export interface ServedViewOptions {
 
 export class ServedView {
   readonly #options: ServedViewOptions;
-  #seen: (Viewed & { readonly mounts: readonly RuledMount[]; readonly trees: Trees }) | undefined;
+  #seen: (Viewed & { readonly mounts: readonly RuledMount[] }) | undefined;
   #ofAll = '';
   #ring: ReadonlySet<PeerId> = new Set();
   #ofRules = new Map<string, string>();
@@ -54,24 +52,23 @@ export class ServedView {
    * @param hasGap changes may be missing between the last state and this one
    */
   follow(
-    state: Viewed & Pick<ClusterState, 'changes' | 'members'>,
+    state: Viewed & Pick<ClusterState, 'members'>,
     mounts: readonly RuledMount[],
     hasGap = false,
   ): void {
     const { self, served, enterView, onFreshness } = this.#options;
     const { format, epoch, rules, lastFree, snapshots, loadMarks } = state;
-    const trees = state.changes.laterTrees;
     const seen = this.#seen;
     const isSame = seen?.epoch === epoch && seen.rules === rules && seen.lastFree === lastFree;
     const hasSameData =
       seen?.snapshots === snapshots && seen.loadMarks === loadMarks && seen.format === format;
-    if (isSame && hasSameData && seen.mounts === mounts && seen.trees === trees && !hasGap) return;
-    this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts, trees };
+    if (isSame && hasSameData && seen.mounts === mounts && !hasGap) return;
+    this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts };
     const ofMounts = mounts.map(textOf).sort();
     const ofAll = JSON.stringify(ofMounts);
     const ofRules = freshnessIn(state);
     const ruled = differences(this.#ofRules, ofRules);
-    const roots = [...ruled, ...differences(writesIn(seen?.trees), writesIn(trees))];
+    const roots = [...ruled];
     const sets = snapshots.changesSince(seen?.snapshots ?? SnapshotSets.of());
     for (const { before, after } of sets) {
       roots.push(...differences(spacesIn(before), spacesIn(after)));
@@ -115,10 +112,6 @@ function freshnessIn({ rules }: Viewed): Map<string, string> {
 
 function ownPathsFirst(a: string, b: string): number {
   return Number(isAmongOwnPaths(b)) - Number(isAmongOwnPaths(a));
-}
-
-function writesIn(trees: Trees = []): Map<string, string> {
-  return new Map(trees.map((tree) => [tree[0], tree.join()]));
 }
 
 /** The space that each own path shows. */

@@ -23,7 +23,6 @@ import type { WriteField } from '../../../stores/store-writer.ts';
 import { ObjectWrites } from '../object-writes.ts';
 import type { ObjectWritesOptions, WriteNotices } from '../object-writes.ts';
 import type { Body, WriteOptions, Writes, Written } from '../writes.ts';
-import type { WriteNotice } from '../../changes/write-order.ts';
 import { BorrowedBody } from './borrowed-body.ts';
 
 /** The operations whose arguments can be cloned. */
@@ -42,13 +41,8 @@ const OPERATION: CallName<
   unknown,
   readonly WriteField[]
 > = 'write-operation';
-/** The event says that the store may be touched. The reply says whether it may have changed. */
-const NOTICE: CallName<
-  Parameters<WriteNotices['begin']>,
-  boolean,
-  true,
-  Parameters<WriteNotice['end']>
-> = 'write-notice';
+const BEGIN: CallName<Parameters<WriteNotices['begin']>> = 'write-begin';
+const END: CallName<Parameters<WriteNotices['end']>> = 'write-end';
 const WANTED: CallName<Parameters<WriteNotices['requireWanted']>> = 'write-wanted';
 const SPOOL_QUEUE: CallName<undefined, QueueMemory> = 'write-spool-queue';
 
@@ -59,12 +53,8 @@ const OWN_MAX_COUNT = 16;
 export function writesOver(thread: ThreadCalls, parts: ObjectWritesOptions): Writes {
   const own = new ObjectWrites(parts);
   let ownCount = 0;
-  thread.handle(NOTICE, async (given, { emit, reply }) => {
-    const notice = await parts.notices.begin(...given);
-    emit(true);
-    // If the thread has failed, the end of the write is unknown.
-    return notice.end(...((await reply) ?? [true]));
-  });
+  thread.handle(BEGIN, async (given) => parts.notices.begin(...given));
+  thread.handle(END, async (given) => parts.notices.end(...given));
   thread.handle(WANTED, async (given) => parts.notices.requireWanted(...given));
   thread.handle(SPOOL_QUEUE, () => Promise.resolve(storeQueueOf('a spool').memory));
   const run = <Name extends Plain>(
@@ -141,15 +131,8 @@ export function handleWrites(
 ): void {
   const notices: WriteNotices = {
     requireWanted: (...given) => main.call(WANTED, given).result,
-    begin: async (...given) => {
-      const { reply, result } = await main.open(NOTICE, given);
-      return {
-        end: (...outcome) => {
-          reply(outcome);
-          return result;
-        },
-      };
-    },
+    begin: (...given) => main.call(BEGIN, given).result,
+    end: (...given) => main.call(END, given).result,
   };
   let spoolQueue: IoQueue | undefined;
   const bytesOf = async ({ bytes, sizeBytes, loan }: BodyWrite['body']) => {

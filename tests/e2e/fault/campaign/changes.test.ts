@@ -1,10 +1,12 @@
 /** No peer serves what an acknowledged write has replaced: after restarts, pauses and a lost quorum. */
 import test from 'ava';
 import { existsSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Cluster } from '../../../support/cluster.ts';
 import { tempFolder, type TempFolder } from '../../../support/temp-folder.ts';
 import { sharedByTests } from '../../../support/shared.ts';
-import { inTurns, metricOf } from '../expect.ts';
+import { inTurns } from '../expect.ts';
 import { Stage } from '../stage.ts';
 import { GONE, oldFiles, textsAt, writableMount, write } from '../written-files.ts';
 import { load, roles } from '../writers.ts';
@@ -69,49 +71,43 @@ test.serial(
   },
 );
 
-test.serial(
-  'changes: a write without a quorum is ordered after a restart of its writer',
-  async (t) => {
-    const { leader, writer, other } = await roles(stage);
-    const keys = await oldFiles(folder.path, 'alone', 5);
-    await load(stage, folder, 'alone', 3);
-    const UNORDERED = 'x-ringload-unordered';
-    const path = `file://${folder.path}/alone/rest`;
-    const atRest = async (method: string, route: string, more = '', body?: string) => {
-      const url = `${writer.restUrl}/v1/writes${route}?path=${path}${more}`;
-      const headers = { 'content-type': 'application/json' };
-      const response = await fetch(url, { method, ...(body !== undefined && { body, headers }) });
-      const outcome = (await response.json()) as { etag?: string; upload?: string };
-      t.is(response.status, 200, JSON.stringify(outcome));
-      return { ...outcome, unordered: response.headers.get(UNORDERED) };
-    };
-    const restWrites = async (): Promise<(string | null)[]> => {
-      const upload = `&upload=${(await atRest('POST', '/begin')).upload ?? ''}`;
-      const { etag } = await atRest('PUT', '', `${upload}&part=1`, 'part');
-      return [
-        await atRest('POST', '/complete', upload, JSON.stringify({ etags: [etag] })),
-        await atRest('PUT', '', '', 'whole'),
-        await atRest('POST', '/copy', `&source=file://${folder.path}/${keys[0] ?? ''}`),
-        await atRest('DELETE', ''),
-      ].map(({ unordered }) => unordered);
-    };
-    t.deepEqual(await restWrites(), [null, null, null, null]);
-    t.is((await write(writer, 'alone/none', GONE)).get(UNORDERED), null);
-    await Promise.all([leader.kill(), other.kill()]);
-    for (const key of keys) t.is((await write(writer, key, 'new')).get(UNORDERED), 'true');
-    t.deepEqual(await textsAt(writer, keys), ['new']);
-    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), keys.length);
-    t.deepEqual(await restWrites(), ['true', 'true', 'true', 'true']);
-    await writer.kill();
-    const journal = join(writer.dataDir, 'unordered-writes.jsonl');
-    t.true(existsSync(journal));
+test.serial('changes: a write without a quorum succeeds, and outlives its writer', async (t) => {
+  const { leader, writer, other } = await roles(stage);
+  const keys = await oldFiles(folder.path, 'alone', 5);
+  await load(stage, folder, 'alone', 3);
+  await Promise.all([leader.kill(), other.kill()]);
+  for (const key of keys) await write(writer, key, 'new');
+  t.deepEqual(await textsAt(writer, keys), ['new']);
+  await writer.kill();
+  await other.start();
+  const serves = () => textsAt(other, keys).catch(() => undefined);
+  t.deepEqual(await stage.cluster.waitFor(serves, 'the peer to serve alone'), ['new']);
+  await stage.restore();
+  for (const peer of stage.cluster.peers) t.deepEqual(await textsAt(peer, keys), ['new']);
+});
 
-    await other.start();
-    const serves = () => textsAt(other, keys).catch(() => undefined);
-    t.deepEqual(await stage.cluster.waitFor(serves, 'the peer to serve alone'), ['new']);
-    t.true((await metricOf(other, 'ringload_reads_without_lease_total{source="store"}')) > 0);
-    await stage.restore();
-    await stage.cluster.waitFor(() => !existsSync(journal), 'the writes to be ordered');
-    for (const peer of stage.cluster.peers) t.deepEqual(await textsAt(peer, keys), ['new']);
+test.serial(
+  'changes: a peer whose configuration makes a live store read-only doubts its records',
+  async (t) => {
+    await using store = await tempFolder('switched');
+    const mounts = [writableMount(store.path)];
+    await using cluster = await Cluster.start({ peers: 1, mounts });
+    const peer = cluster.peers[0]!;
+    const keys = await oldFiles(store.path, 'data', 3);
+    await cluster.waitForState(
+      await cluster.submit({ path: `file://${store.path}/data` }),
+      'SUCCEEDED',
+    );
+    await peer.stop();
+    for (const key of keys) await writeFile(join(store.path, key), 'newer');
+    // No check of the store mends an immutable file.
+    mounts[0] = mounts[0]!.replace('writes=live', 'freshness=immutable');
+    await peer.start();
+    await peer.waitReady();
+    t.deepEqual(await textsAt(peer, keys), ['newer']);
+    await cluster.waitFor(
+      () => !existsSync(join(peer.dataDir, 'live-stores.json')),
+      'the note to go',
+    );
   },
 );

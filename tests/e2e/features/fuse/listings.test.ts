@@ -20,7 +20,7 @@ withFuse('--refresh shows a new name, and the new version of a loaded file', asy
 });
 
 further(
-  'a store that is read-only again lists what was written, also while it is away',
+  'a store that is read-only again lists what was written, and after a load also while it is away',
   async (t) => {
     const root = 's3://demo/since';
     const mount = async (...words: string[]) =>
@@ -33,6 +33,9 @@ further(
       'cd "$M"; echo 12 >a/over; rm a/gone; mv a/old a/moved; mv b c; head -c 20000000 /dev/zero >parts',
     );
     await mount('set', root, 'writes=refused');
+    const sizes = 'a/kept 1\na/moved 1\na/over 3\nc/f 1\nparts 20000000';
+    t.is((await writer.sh(SIZES)).trim(), sizes);
+    await load(cluster, root);
     outage.isOn = true;
     t.teardown(async () => {
       outage.isOn = false;
@@ -41,6 +44,6 @@ further(
         await api.json('GET', `/v1/files/children?path=${root}&check=true`);
     });
     await using reader = await Folder.mount(cluster.peers[1]!.restUrl, root);
-    t.is((await reader.sh(SIZES)).trim(), 'a/kept 1\na/moved 1\na/over 3\nc/f 1\nparts 20000000');
+    t.is((await reader.sh(SIZES)).trim(), sizes);
   },
 );

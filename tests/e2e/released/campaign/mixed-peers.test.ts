@@ -1,6 +1,7 @@
 /** Special cases of a cluster with peers of the previous release and of this build. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { runInside } from '../../../unit/cli/support/run-inside.ts';
-import { metricOf } from '../../fault/expect.ts';
 import { ONE_VOTER, PATIENT } from '../../fault/members.ts';
 import { Stage } from '../../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../../../support/cluster.ts';
@@ -48,7 +49,7 @@ test('mixed peers: a free ends the versions that `immutable` keeps, also while t
   for (const peer of stage.cluster.peers) t.deepEqual(await sizesAt(peer), [2]);
 });
 
-test('mixed peers: without a quorum, peers of both versions tell each other of their writes', async (t) => {
+test('mixed peers: without a quorum, peers of both versions write, and read what the other has written', async (t) => {
   await using stage = await Stage.open({
     program: releasedProgram(PREVIOUS),
     env: { ...PATIENT, ...ONE_VOTER },
@@ -65,18 +66,53 @@ test('mixed peers: without a quorum, peers of both versions tell each other of t
   await voter.kill();
   for (const [name, writer, other] of writes) {
     await write(stage, writer, name, 2);
-    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 1);
     t.is(await sizeAt(other, name), 2);
   }
   await voter.start();
   await voter.waitReady();
-  for (const [name] of writes) {
-    await stage.cluster.waitFor(
-      async () => (await sizeAt(voter, name)) === 2,
-      `${name} in the log`,
-    );
-  }
+  for (const [name] of writes) t.is(await sizeAt(voter, name), 2);
 });
+
+for (const leads of ['released', 'upgraded'] as const) {
+  test(`mixed peers: only writes of the release lie on top of a snapshot, also from its journal (the ${leads} peer leads)`, async (t) => {
+    await using stage = await Stage.open({
+      peers: 2,
+      program: releasedProgram(PREVIOUS),
+      env: { ...PATIENT, ...ONE_VOTER },
+    });
+    const { cluster, origin } = stage;
+    const [voter, learner] = cluster.peers as [Peer, Peer];
+    const [released, upgraded] = leads === 'released' ? [voter, learner] : [learner, voter];
+    const path = `s3://origin/${WRITABLE}`;
+    const names = ['by-released', 'by-upgraded', 'journaled'];
+    for (const name of names) origin.objects.put(`${WRITABLE}/${name}`, 1);
+    const access = { endpoint: origin.endpoint, credentials: { kind: 'anonymous' } };
+    await voter.api.json('POST', '/v1/mounts', { path, ...access, writes: 'live' });
+    await cluster.waitForState(
+      await cluster.submit({ path, snapshot: true, replicas: 2 }),
+      'SUCCEEDED',
+    );
+
+    await voter.kill();
+    await write(stage, learner, 'journaled', 2);
+    await learner.kill();
+    const journal = join(learner.dataDir, 'unordered-writes.jsonl');
+    t.true(existsSync(journal));
+    upgraded.program = DEFAULT_PROGRAM;
+    await stage.restore();
+    await cluster.waitFor(() => !existsSync(journal), 'the journal to enter the log');
+
+    await write(stage, released, 'by-released', 2);
+    await write(stage, upgraded, 'by-upgraded', 2);
+    const expectSizes = async (sizes: readonly number[]): Promise<void> => {
+      for (const peer of cluster.peers)
+        t.deepEqual(await Promise.all(names.map((name) => sizeAt(peer, name))), sizes);
+    };
+    await expectSizes([2, 2, 2]);
+    await upgraded.api.json('PATCH', '/v1/mounts?force=true', { path, writes: 'refused' });
+    await expectSizes([2, 1, 2]);
+  });
+}
 
 test('mixed peers: a store with writes=through is read-only at an upgraded peer, until it is live', async (t) => {
   await using stage = await Stage.open({ peers: 2, program: releasedProgram(PREVIOUS) });
@@ -133,7 +169,6 @@ requires(missingFor(BEFORE_PREVIOUS))(
     await replace(t, leader, DEFAULT_PROGRAM);
     await writer.waitReady();
     await write(stage, writer, 'file', 2);
-    t.is(await metricOf(writer, 'ringload_writes_unordered_total'), 0);
     t.is(await sizeAt(leader, 'file'), 2);
   },
 );

@@ -1,7 +1,6 @@
 /** Peers of this build meet those of the releases before the previous one. */
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { metricOf } from '../../fault/expect.ts';
 import { ONE_VOTER } from '../../fault/members.ts';
 import { Stage } from '../../fault/stage.ts';
 import { DEFAULT_PROGRAM } from '../../../support/cluster.ts';
@@ -89,7 +88,6 @@ for (const releases of CLUSTERS)
       await early.api.json('POST', '/v1/mounts', store);
       await write(stage, early, 'file', 2);
       t.is(await sizeAt(voter, 'file'), 2);
-      t.is(await metricOf(early, 'ringload_writes_unordered_total'), 0);
 
       for (const peer of learners) await startAs(peer, DEFAULT_PROGRAM);
       for (const peer of learners) await peer.waitReady();

@@ -1,17 +1,7 @@
 /** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
-import { only, passes, type Model, type Pass, type Snapshot } from './model.ts';
+import { only, passes, type Model, type Pass } from './model.ts';
 import type { Disks, Job, Spec } from './reports.ts';
-import {
-  ABSENT,
-  filesIn,
-  INDEXES,
-  isWithin,
-  LABEL,
-  mayLoad,
-  mayRead,
-  msOf,
-  rootsOf,
-} from './steps.ts';
+import { ABSENT, filesIn, INDEXES, LABEL, mayLoad, mayRead, msOf, rootsOf } from './steps.ts';
 import type { Content, Load, Request, RuleChange } from './steps.ts';
 
 const PRIORITIES = ['low', 'medium', 'high'];
@@ -218,26 +208,6 @@ export function checkLoaded(
       `${count} of ${spec.replicaCount}`,
     );
   }
-}
-
-/** A rollback counts the files that stay as they were written through a peer. */
-export function checkStaying(
-  model: Model,
-  { root, id, pass, madeMs }: Snapshot,
-  written: { readonly count: number; readonly directories: readonly string[] } | undefined,
-): void {
-  const { count = 0, directories = [] } = written ?? {};
-  const files = model.filesIn(root);
-  const staying = files.filter(
-    ({ path, writtenMs }) => writtenMs > madeMs && !directories.some((it) => isWithin(it, path)),
-  );
-  const mayStay = files.some((it) => it.touchedMs >= pass.sinceMs) || !model.isCalm(pass.askedMs);
-  model.require(
-    count >= staying.length && (mayStay || !written),
-    '3 a rollback tells of the written files that stay',
-    root,
-    `${id}: ${count}, not ${staying.length}`,
-  );
 }
 
 /** Of a free that has just succeeded. */

@@ -37,7 +37,7 @@ export interface Held {
   deathCount: number;
   /** The store could not supply it while it was at risk, so it may be lost for good. */
   mayBeLost?: boolean;
-  /** Its directory has become plain again, so it is compared with the store. */
+  /** Its directory has become plain or read-only again, so it is compared with the store. */
   isCompared?: boolean;
 }
 
@@ -73,8 +73,6 @@ export interface Snapshot {
   /** The ids of all snapshots that surely had the same files, but those that somebody has removed. */
   readonly ids: Set<string>;
   current: boolean;
-  /** When a load has last made or renewed it. It has no later write. */
-  madeMs: number;
   /** A request or a newer snapshot allows that it goes. */
   mayGo?: 'now' | 'unless held' | undefined;
 }
@@ -163,8 +161,6 @@ export class Model {
     /** In which the job of the pass has ended. */
     readonly state?: string;
   }[] = [];
-  /** What readers got before the writes that had no quorum. They may get it until the members have settled. */
-  readonly unordered = new Map<string, ReadonlySet<Content>>();
   /** Other data has filled the caches. */
   isFull = false;
   /** Until then, protected bulk may leave no room. */
@@ -180,7 +176,6 @@ export class Model {
   retried: string | undefined;
   readonly #lastPasses = new Map<string, Pass>();
   #listed: readonly ListedSnapshot[] = [];
-  readonly #publishedMs = new Map<string, number>();
   /** By root, its first publisher, or the principal to which it was handed over. */
   readonly #owners = new Map<string, string | undefined>();
 
@@ -263,26 +258,17 @@ export class Model {
     return risk !== undefined || this.hosts.mayHideAll(pass?.spec.replicaCount ?? 1, sinceMs);
   }
 
-  /** The snapshot whose version of the file readers get, unless a write may lie on top of it. */
+  /** The snapshot whose version of the file readers get. */
   shownOf(path: string): { readonly held?: Held; readonly mayBePlain: boolean } {
-    const { writtenMs, touchedMs } = this.files.get(path)!;
     const current = this.snapshotsOf(path).find((it) => it.current);
-    if (this.rules.isLive) return { mayBePlain: true };
-    if (!current || writtenMs > this.#publishedMs.get(current.root)!) return { mayBePlain: true };
-    return { held: current.files.get(path)!, mayBePlain: touchedMs >= current.pass.sinceMs };
+    if (this.rules.isLive || !current) return { mayBePlain: true };
+    return { held: current.files.get(path)!, mayBePlain: false };
   }
 
   /** What a read of the file may get that has begun at that time. */
   mayGet(path: string, sinceMs: number): Set<Content> {
     weighChecks(this, this.files.get(path)!);
-    const { held, mayBePlain } = this.shownOf(path);
-    if (this.rules.isLive) return new Set(this.#plain(path, sinceMs));
-    if (sinceMs > this.hosts.unsettledUntilMs) this.unordered.clear();
-    return new Set([
-      ...(this.unordered.get(path) ?? []),
-      ...[...(held?.versions ?? [])].filter((it) => !this.#isOverwritten(path, it)),
-      ...(mayBePlain ? this.#plain(path, sinceMs) : []),
-    ]);
+    return new Set(this.shownOf(path).held?.versions ?? this.#plain(path, sinceMs));
   }
 
   /** Whether the store would give a peer that version. */
@@ -316,9 +302,6 @@ export class Model {
     }
     for (const [job, pass] of ended) this.#end(job, pass);
     this.#followSnapshots(snapshots);
-    for (const [{ spec, state }] of ended)
-      for (const it of this.snapshotsOf(spec.path))
-        if (it.current && spec.snapshot && state === 'SUCCEEDED') it.madeMs = this.nowMs();
     this.weigh();
     for (const watcher of this.watchers) watcher();
     return ended;
@@ -330,6 +313,15 @@ export class Model {
     file.touchedMs = this.nowMs();
     if (isDone) file.writtenMs = file.touchedMs;
     this.#forget(file, isDone);
+  }
+
+  /** The store is no longer live, so each of its files is compared with it. */
+  endLive(): void {
+    for (const file of this.files.values()) this.#compare(file);
+  }
+
+  #compare(file: File): void {
+    Object.assign(file, { risk: 'name', isCompared: true, plainMs: this.nowMs() });
   }
 
   free(root: string, evenPinned: boolean, isDone: boolean): void {
@@ -372,17 +364,6 @@ export class Model {
         it !== ABSENT && !this.supplies(path, it, isOfSnapshot);
       if (held.risk && [...held.versions].some(lacks)) held.mayBeLost = true;
     }
-  }
-
-  /** Whether a write through a peer has replaced that version of the current snapshot, as it may with `ignoreNew`. */
-  #isOverwritten(path: string, content: Content): boolean {
-    const { writtenMs } = this.files.get(path)!;
-    const { spec, sinceMs } = this.snapshotsOf(path).find((it) => it.current)!.pass;
-    const later = this.bucket.since(path, writtenMs);
-    return (
-      writtenMs >= sinceMs &&
-      later.every((it) => (passes(spec, path, it) ? it.content : ABSENT) !== content)
-    );
   }
 
   #ownSnapshots({ path, owner }: Spec): Snapshot[] {
@@ -545,8 +526,7 @@ export class Model {
       this.snapshots.delete(id);
       // Each file of a directory that is plain again is compared with the store.
       if (!listed.some((it) => it.root === root))
-        for (const file of this.filesIn(root))
-          Object.assign(file, { risk: 'name', isCompared: true, plainMs: this.nowMs() });
+        for (const file of this.filesIn(root)) this.#compare(file);
     }
     for (const root of this.#owners.keys())
       if (!listed.some((it) => it.root === root)) this.#owners.delete(root);
@@ -605,10 +585,8 @@ export class Model {
       holders: new Set<string>(),
       tags: new Map<string, string>(),
       current: true,
-      madeMs: this.nowMs(),
     };
     this.snapshots.set(id, snapshot);
-    this.#publishedMs.set(root, this.nowMs());
     return [snapshot, this.#ownSnapshots(spec).length];
   }
 }

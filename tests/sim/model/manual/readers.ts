@@ -130,7 +130,7 @@ export function beginListing(
       const needsStore =
         model.rules.isLive ||
         model.snapshotsOf(root).length === 0 ||
-        filesIn(root).some((path) => !isListedWithoutStore(model, path, sinceMs));
+        filesIn(root).some((path) => !isListedWithoutStore(model, path));
       const code = codeOf(got);
       // The model does not follow the copies of the bulk, and a team's limit may leave its snapshot just one.
       const mayLackBulk =
@@ -171,21 +171,11 @@ export function beginListing(
   };
 }
 
-/** A snapshot directory needs the store only for a write whose result the cluster does not know. */
-function isListedWithoutStore(model: Model, path: string, sinceMs: number): boolean {
+/** A snapshot directory needs no store while the hosts have been in order since its load. */
+function isListedWithoutStore(model: Model, path: string): boolean {
   const current = model.snapshotsOf(path).find((it) => it.current);
-  if (
-    !current ||
-    model.hosts.faultCount > 0 ||
-    model.hosts.unsettledUntilMs >= current.pass.askedMs
-  )
-    return false;
-  const { touchedMs, writtenMs } = model.files.get(path)!;
-  if (touchedMs < current.pass.sinceMs) return true;
-  const times = model.bucket.since(path, current.pass.sinceMs).map((it) => it.sinceMs);
-  const mayOverlap = [...times, sinceMs].some((ms, at, all) => at > 0 && ms - all[at - 1]! < 1000);
-  const isImmutable = (model.rules.of(path, 'freshness') ?? 'immutable') === 'immutable';
-  return touchedMs === writtenMs && times.at(-1)! > writtenMs - 1000 && !mayOverlap && isImmutable;
+  const { faultCount, unsettledUntilMs } = model.hosts;
+  return !!current && faultCount === 0 && unsettledUntilMs < current.pass.askedMs;
 }
 
 /** A versioned path shows exactly its snapshot, or fails. */

@@ -17,7 +17,7 @@ import { laterNamesOf } from '../../../../src/versions/loads/later-names.ts';
 import { partOfChanged } from '../../../../src/versions/loads/loaded-part.ts';
 import { passNumberOf } from '../../../../src/versions/loads/pass-number.ts';
 import { isInUse } from '../../../../src/versions/record-sweep.ts';
-import { SnapshotWrites } from '../../../../src/write/snapshots/snapshot-writes.ts';
+import { SnapshotWrites } from '../../../../src/compat/later-writes/snapshot-writes.ts';
 import { countWork } from '../../../support/counted-work.ts';
 import { announcement, World } from './support.ts';
 import { queueOf } from '../../../../src/load/job/leader/job-queue.ts';

@@ -69,6 +69,7 @@ export function fakeMounts(self: PeerId, ...others: readonly PeerId[]): FakeMoun
       withStoreOf: (_mount, use) => use(new MemoryUnderStore()),
     },
     catchUp: () => Promise.resolve(),
+    queue: { add: () => Promise.resolve(true) },
     clock: systemClock,
   });
   return {

@@ -162,7 +162,6 @@ export class KnownObjectsWorld implements AsyncDisposable {
         ...NO_FREEZES,
         writes: { has: () => false, hasAny: () => false },
       }),
-      takesWrites: () => false,
       changes: { afterFrees: (_root, work) => work() },
       ...{ shared, catalog, clock, hasAttributes: () => true, linesOf: usualLinesOf },
       mayLackAttributes: () => true,

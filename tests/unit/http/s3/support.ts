@@ -46,7 +46,8 @@ export const PAYLOAD_TOOLS = { newSum: newRunningSum, unframe: unframeChunks };
 /** Writes where nobody has to hear of them. */
 export function unheardWrites(stores: UnderStores): ObjectWrites {
   const notices = {
-    begin: async () => ({ end: () => Promise.resolve(true) }),
+    begin: async () => undefined,
+    end: async () => undefined,
     requireWanted: async () => undefined,
   };
   return new ObjectWrites({ stores, notices, ...PAYLOAD_TOOLS, clock: new ManualClock() });
@@ -103,8 +104,7 @@ export class S3World implements AsyncDisposable {
 
   /** What was said about writes, in order: `begin path`, `end path changed`. */
   readonly notices: string[] = [];
-  /** False: writes end before they are ordered. */
-  hasQuorum = true;
+  openWriteCount = 0;
 
   private constructor(options: S3WorldOptions) {
     const {
@@ -186,7 +186,14 @@ export class S3World implements AsyncDisposable {
     const { port1, port2 } = this.#channel;
     const parts = { stores, ...PAYLOAD_TOOLS, clock: this.clock };
     handleWrites(new PortCalls(port2), async (notices) => new ObjectWrites({ ...parts, notices }));
-    return writesOver(new PortCalls(port1), { ...parts, notices: this.#notices() });
+    const writes = writesOver(new PortCalls(port1), { ...parts, notices: this.#notices() });
+    return {
+      ...writes,
+      write: (...given) => {
+        this.openWriteCount++;
+        return writes.write(...given).finally(() => this.openWriteCount--);
+      },
+    };
   }
 
   #notices(): WriteNotices {
@@ -194,17 +201,12 @@ export class S3World implements AsyncDisposable {
       requireWanted: async () => undefined,
       begin: async (paths) => {
         this.notices.push(...paths.map((path) => `begin ${path}`));
-        return {
-          end: async (given) => {
-            const mayHaveChanged = given !== false;
-            const outcome = mayHaveChanged ? 'changed' : 'same';
-            for (const path of paths) {
-              this.notices.push(`end ${path} ${outcome}`);
-              if (mayHaveChanged) this.reads.reader.forget(path);
-            }
-            return this.hasQuorum;
-          },
-        };
+      },
+      end: async (paths) => {
+        for (const path of paths) {
+          this.notices.push(`end ${path} changed`);
+          this.reads.reader.forget(path);
+        }
       },
     };
   }

@@ -40,10 +40,10 @@ async function inThreads(scene: Scene, directory: string, peers = scene.running)
 
 const own = (id: string): string => snapshotPathOf(ROOT, id);
 
-test.serial('served snapshots: threads follow switches, writes and rollbacks', async (t) => {
+test.serial('served snapshots: threads follow switches and rollbacks', async (t) => {
   const scene = await open(t);
   await scene.guest();
-  await scene.takeWrites();
+  await scene.settleLeases();
   const first = await publish(scene);
   t.deepEqual(await inThreads(scene, ROOT), [first]);
   t.deepEqual(await inThreads(scene, own(first)), [first]);
@@ -54,12 +54,10 @@ test.serial('served snapshots: threads follow switches, writes and rollbacks', a
   t.deepEqual(await inThreads(scene, ROOT), [second]);
   t.deepEqual(await inThreads(scene, own(first)), [first], 'each home walks an earlier snapshot');
 
-  await scene.write(scene.leader!, 3);
-  t.deepEqual(await inThreads(scene, ROOT), ['-', second]);
   await scene.settle('a rollback', scene.ring.snapshots.rollBack(ROOT, first));
-  t.deepEqual(await inThreads(scene, ROOT), ['-', first], 'the written file is left out');
+  t.deepEqual(await inThreads(scene, ROOT), [first]);
   t.deepEqual(await inThreads(scene, own(second)), [second]);
-  for (const peer of scene.running) t.is(await scene.readAll(peer), '311111');
+  for (const peer of scene.running) t.is(await scene.readAll(peer), '111111');
 });
 
 test.serial('served snapshots: a late guest, a new member and a restart have them', async (t) => {

@@ -62,7 +62,6 @@ class World {
       hasAttributes: () => false,
       mayLackAttributes: () => true,
       linesOf: () => '',
-      takesWrites: () => false,
       clock: this.#clock,
     });
     this.served.changed();

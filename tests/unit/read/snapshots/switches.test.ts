@@ -68,7 +68,7 @@ async function play(t: ExecutionContext, seed: number, stepCount = 16): Promise<
     const bySums = await scene.diffAt(peer, ids, 'sums', path);
     deepStrictEqual(bySums, await scene.diffAt(peer, ids, 'listed', path));
   };
-  await scene.takeWrites();
+  await scene.settleLeases();
   await scene.publish();
   for (let step = 0; step < stepCount; step++) {
     const [name, take] = pick(

@@ -33,28 +33,24 @@ function open(t: ExecutionContext) {
   const stores = { mounts: ['s3://b'], storeOf: () => under };
   const parts = { stores, ...PAYLOAD_TOOLS, clock: new ManualClock() };
   const thread = new FailingThread(port1);
-  const seen = { ends: [] as string[] };
   handleWrites(new PortCalls(port2), async (notices) => new ObjectWrites({ ...parts, notices }));
   const writes = writesOver(thread, {
     ...parts,
     notices: {
       requireWanted: async () => undefined,
-      begin: async (_paths, kind) => ({
-        end: async (outcome) =>
-          seen.ends.push(`${kind} ${typeof outcome === 'object' ? 'confirmed' : outcome}`) > 0,
-      }),
+      begin: async () => undefined,
+      end: async () => undefined,
     },
   });
-  return { under, thread, seen, writes };
+  return { under, thread, writes };
 }
 
-test('thread writes: if the thread fails, the client may retry and the path counts as written', async (t) => {
-  const { under, thread, seen, writes } = open(t);
+test('thread writes: if the thread fails, the client may retry', async (t) => {
+  const { under, thread, writes } = open(t);
   under.onCall = () => {
     thread.fail();
   };
   await t.throwsAsync(writes.delete('s3://b/k', { principal }), { code: 'ufs_unavailable' });
-  t.deepEqual(seen.ends, ['delete true']);
 });
 
 test('thread writes: parts go to any thread, and the changes of a path to one', async (t) => {

@@ -66,7 +66,10 @@ test('pauses: a busy host takes changes, but not after a much longer pause or a 
 
 test('pauses: after a shorter stall, a write waits for the news that its client has left', async (t) => {
   const { clock, pauses } = open();
-  const notices = refusingAbandoned(pauses, async () => ({ end: async () => true }));
+  const notices = refusingAbandoned(pauses, {
+    begin: async () => undefined,
+    end: async () => undefined,
+  });
   const arrival = { atMs: clock.nowMs(), hasLeft: new Uint8Array(1) };
   clock.stall(LEASE_MS);
   const refused = t.throwsAsync(notices.requireWanted(arrival), { message: /has closed/ });
@@ -77,7 +80,7 @@ test('pauses: after a shorter stall, a write waits for the news that its client 
   await refused;
 });
 
-const CASES = ['arrival', 'intent', 'body', 'deletes'].flatMap((moment) => [
+const CASES = ['arrival', 'gate', 'body', 'deletes'].flatMap((moment) => [
   { moment, cause: 'a pause' },
   { moment, cause: 'its client has left' },
 ]);
@@ -93,11 +96,10 @@ for (const { moment, cause } of CASES) {
     };
     const { under } = new ReadWorld();
     under.takeWrites();
-    let [openCount, callCount] = [0, 0];
-    const notices = refusingAbandoned(pauses, async () => {
-      reach('intent');
-      openCount++;
-      return { end: async () => openCount-- > 0 };
+    let callCount = 0;
+    const notices = refusingAbandoned(pauses, {
+      begin: async () => reach('gate'),
+      end: async () => undefined,
     });
     const stores = { mounts: ['s3://b'], storeOf: () => under };
     const writes = arrivedAt(
@@ -122,7 +124,6 @@ for (const { moment, cause } of CASES) {
         : writes.write('s3://b/late', { bytes: bytes(), sizeBytes: 2 * MIB }, { principal });
     if (cause === 'a pause') t.true(isAfterPause(await t.throwsAsync(writing)));
     else await writing.catch(() => undefined);
-    t.is(openCount, 0);
     const { objects } = await under.list(
       { root: 's3://b', limit: 200 },
       new AbortController().signal,

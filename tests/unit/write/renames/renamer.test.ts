@@ -53,7 +53,8 @@ function open(format = LISTED_FORMAT) {
       commit,
       catchUp: async () => true,
       currency: { isCutOff: false, check: () => undefined },
-      writes: { begin: async () => ({ end: async () => true }) },
+      writes: { add: async () => undefined },
+      queue: { barrier: async () => true },
       pauses: new Pauses({ clock, stalls, onRefused: () => undefined }),
       stores,
       bytes: byteWorkIn(stores, clock),
@@ -252,10 +253,29 @@ test('renames: none begins after its client has stopped asking', async (t) => {
   t.deepEqual([await outcomeOf(renamer), await outcomeOf(renamer)], ['deadline_exceeded', 'done']);
 });
 
+test('renames: all peers know of the rename, and have forgotten its target, before the store changes', async (t) => {
+  const { start, during, keys } = withCheckpoint();
+  const [before, steps] = [await keys(), [] as string[]];
+  const note = async (step: string): Promise<true> => {
+    if ((await keys()) === before) steps.push(step);
+    return true;
+  };
+  const renamer = start(1, {
+    queue: { barrier: () => note('barrier') },
+    writes: { add: async (paths) => void (await note(paths.join())) },
+    async *cachedBelow(directory) {
+      yield [`${directory}/stale`];
+    },
+  });
+  t.teardown(() => renamer.close());
+  while (!(await during(renamer.rename(DIRECTORY))).isDone);
+  t.deepEqual(steps, ['barrier', 's3://b/step/stale']);
+});
+
 test('renames: a principal with all open renames keeps no other one out', async (t) => {
   const { under, state, commit, start } = open();
   // No rename gets further.
-  const renamer = start(1, { writes: { begin: () => new Promise(() => undefined) } });
+  const renamer = start(1, { queue: { barrier: () => new Promise(() => undefined) } });
   t.teardown(() => renamer.close());
   const rename = async (name: string, count: number) => {
     for (let at = 0; at < count; at++) {

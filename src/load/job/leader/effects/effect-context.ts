@@ -85,8 +85,8 @@ export interface DriverOptions {
   readonly isCached: (path: string) => Promise<boolean>;
   /** Whether a current snapshot has the file. */
   readonly isPublished: (path: string) => Promise<boolean>;
-  /** Resolves with the newest change number, once the acknowledged writes of these files have theirs. Never rejects. */
-  readonly numberWrites: (spec: RunStart['spec']) => Promise<number>;
+  /** The number of the newest change. */
+  readonly lastChange: () => number;
   readonly rooms: Rooms;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
   readonly claim: () => Claim | undefined;

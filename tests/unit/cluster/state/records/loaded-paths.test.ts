@@ -211,13 +211,3 @@ test('loaded paths: checks spare what was pinned before their format, until its 
   w.load();
   t.deepEqual([spared(), sparedWithin(w.state, SET)], [[false, false, false], []]);
 });
-
-test('loaded paths: a write that a check has seen lies on top of no snapshot', (t) => {
-  const state = { ...new Loads(CHECKS_FORMAT).state, lastSnapshot: 1 };
-  const write = { kind: 'write', path: `${SET}/f` } as const;
-  const { recent } = withChanges(state, [write, { ...write, isSeen: true }]).changes;
-  t.deepEqual(
-    recent.map(({ afterSnapshot }) => afterSnapshot),
-    [1, undefined],
-  );
-});

@@ -82,31 +82,6 @@ test('writes: an object is put, read back, and deleted; peers hear of it around 
   t.deepEqual(world.notices, [...story, ...story, ...story]);
 });
 
-test('writes: without a quorum each kind of write keeps its status, and says that it is not ordered', async (t) => {
-  await using world = await S3World.open({ writable: true, hasKeys: false });
-  const textOf = ({ body }: Reply, name: string): string =>
-    new RegExp(`<${name}>([^<]+)<`).exec(body.toString())?.[1] ?? '';
-  for (const hasQuorum of [true, false]) {
-    world.hasQuorum = hasQuorum;
-    const upload = `/b/parts?uploadId=${textOf(await world.send('POST', '/b/parts?uploads='), 'UploadId')}`;
-    const part = await world.send('PUT', `${upload}&partNumber=1`, {}, 'part');
-    t.is(part.headers['x-ringload-unordered'], undefined, 'a part changes no object');
-    const parts = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${String(part.headers['etag'])}</ETag></Part></CompleteMultipartUpload>`;
-    const replies = [
-      await world.send('PUT', '/b/a', {}, 'small'),
-      await world.send('PUT', '/b/a', {}, Buffer.alloc(2_000_000)),
-      await world.send('PUT', '/b/c', { 'x-amz-copy-source': 'b/a' }),
-      await world.send('POST', upload, {}, parts),
-      await world.send('POST', '/b?delete=', {}, '<Delete><Object><Key>c</Key></Object></Delete>'),
-      await world.send('DELETE', '/b/a'),
-    ];
-    t.deepEqual(
-      replies.map(({ status, headers }) => [status, headers['x-ringload-unordered']]),
-      [200, 200, 200, 200, 200, 204].map((status) => [status, hasQuorum ? undefined : 'true']),
-    );
-  }
-});
-
 test('writes: keys are taken as they are, byte for byte', async (t) => {
   await using world = await S3World.open({ writable: true });
   for (const key of [...ODD_KEYS, ...S3_ONLY_ODD_KEYS]) {
@@ -217,7 +192,7 @@ test('writes: conditions are kept, and a refusal leaves the cache alone', async 
   t.like(again, { status: 412, code: 'PreconditionFailed' });
   const stale = await send(world, 'PUT', '/b/a', { body: 'two', headers: [['if-match', '"v0"']] });
   t.is(stale.status, 412);
-  t.is(world.notices.filter((notice) => notice.endsWith('same')).length, 2);
+  t.deepEqual(world.notices, ['begin s3://b/a', 'begin s3://b/a']);
   const tag = String(first.headers['etag']);
   t.is(
     (await send(world, 'PUT', '/b/a', { body: 'two', headers: [['if-match', tag]] })).status,
@@ -453,8 +428,8 @@ for (const [what, stallMs, leave] of [
     const socket = sendHalf(world);
     await waitFor(() => world.notices.length > 0, { what: 'the write to begin' });
     leave(socket);
-    await waitFor(() => world.notices.length > 1, { what: 'the write to end' });
-    t.deepEqual(world.notices, ['begin s3://b/a', 'end s3://b/a same']);
+    await waitFor(() => world.openWriteCount === 0, { what: 'the write to end' });
+    t.deepEqual(world.notices, ['begin s3://b/a']);
     t.is((await world.get('/b/a')).body.toString(), 'before');
     socket.destroy();
   });

@@ -82,7 +82,7 @@ test.serial(
       while (!story.state.jobs.values().some((it) => it.numbers && it.state !== 'SUCCEEDED'))
         await sleep(story.leader.life!.clock, 10);
       story.ufs.put(ADDED, Buffer.from('new'));
-      await story.leader.services!.order.writes.order([{ kind: 'write', path: ADDED }]);
+      await story.leader.services!.order.queue.add([{ kind: 'write', path: ADDED }]);
       return page;
     };
     t.deepEqual(await publish(), ['page', 'page', 'page', 'reads', 'page']);

@@ -52,8 +52,6 @@ test('served view: a change takes out the records that it concerns, before the n
   t.deepEqual(after(snapshots('1', '1')), [own('1'), ROOT, 'next']);
   t.deepEqual(after(snapshots('2', '1', '2')), [own('2'), ROOT, 'next']);
   t.deepEqual(after(snapshots('2', '2')), [own('1'), ROOT, 'next']);
-  const changes = { ...state.changes, laterTrees: [[`${ROOT}/logs`, 2]] as const };
-  t.deepEqual(after({ changes }), [`${ROOT}/logs`, 'same'], 'any file there may be written');
   const [set] = state.snapshots.values();
   const repeated = (...removed: number[]): Partial<ClusterState> => {
     const series = [{ files: 'f', digits: '0000', first: 0, numbers: [], removed }];

@@ -7,30 +7,15 @@ import { RingloadError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
-import type { UfsObject } from '../../stores/under-store.ts';
+import type { LaterWrites, WrittenListing, WrittenRun } from '../../read/snapshots/later-writes.ts';
 import { groupOf } from '../../stores/browse.ts';
-import { groupShownBy, type DirectoryLevel, type LevelScan } from '../engine/records/level-scan.ts';
-import { mergeRuns, type Named, type Run } from './runs.ts';
+import {
+  groupShownBy,
+  type DirectoryLevel,
+  type LevelScan,
+} from '../../read/engine/records/level-scan.ts';
+import { mergeRuns, type Named, type Run } from '../../read/snapshots/runs.ts';
 import type { SnapshotRecord } from '../../cluster/state/snapshots/snapshot-record.ts';
-
-/** Written files that a snapshot lacks. */
-export interface WrittenRun extends Run<Named> {
-  /** Directories in which any file may be one. */
-  readonly trees: readonly string[];
-}
-
-/** The files that clients have written or deleted through a peer since the store was listed for a snapshot. */
-export interface LaterWrites {
-  has(snapshot: SnapshotRecord, path: string): boolean | Promise<boolean>;
-  /** False: there is none at or below the path. */
-  hasAny(snapshot: SnapshotRecord, root: string): boolean;
-  /** Whether the log names this very file, and its write has ended. */
-  names(snapshot: SnapshotRecord, path: string): boolean | Promise<boolean>;
-  /** What the store has confirmed to the last write of a file. Null: it is deleted. Undefined: nobody knows. */
-  leftAt(path: string): UfsObject | null | undefined;
-  /** The next of them at and below a path. */
-  list(snapshot: SnapshotRecord, request: ScanRequest): WrittenRun | Promise<WrittenRun>;
-}
 
 /** The store, or the caches. */
 export interface WrittenSource {
@@ -45,28 +30,29 @@ export const PAGE_MAX_COUNT = 1000;
 const FEW_COUNT = 4;
 const PARALLEL_COUNT = 16;
 
-export class WrittenFiles {
+export class WrittenFiles implements WrittenListing {
+  readonly #writes: Pick<LaterWrites, 'list'>;
   readonly #source: WrittenSource;
   readonly #met = new Set<string>();
   #page: (ScanRequest & Pick<Run<Named>, 'end'> & { files: Map<string, FileRecord> }) | undefined;
 
-  constructor(source: WrittenSource) {
+  constructor(writes: Pick<LaterWrites, 'list'>, source: WrittenSource) {
+    this.#writes = writes;
     this.#source = source;
   }
 
-  /** The files and directories at or below a path of which the source has decided. If they are many, that path. */
   metAt(root: string): string[] {
     const met = [...this.#met];
     const isAll = met.length > PAGE_MAX_COUNT || met.some((path) => isAtOrBelow(path, root));
     return isAll ? [root] : met.filter((path) => isAtOrBelow(root, path));
   }
 
-  /** The files of a snapshot, with the written ones as the source has them. */
   async over(
+    snapshot: SnapshotRecord,
     listNames: (request: LevelScan) => Promise<Run<FileRecord>>,
-    later: WrittenRun,
     { level: asked, ...request }: LevelScan,
   ): Promise<Run<FileRecord>> {
+    const later = await this.#writes.list(snapshot, { ...request, limit: PAGE_MAX_COUNT });
     const { trees } = later;
     const level = asked && { ...asked, unsure: [...trees, ...later.items.map(({ path }) => path)] };
     const names = await listNames({ ...request, level });

@@ -2,30 +2,96 @@
  * The writes that the log has folded, and that a snapshot lacks. Readers of a root get these files as the
  * store has them, so the state keeps their paths while a snapshot that is older than the write does.
  */
-import { groupBy } from '../../../base/collections/group-by.ts';
-import { MIB } from '../../../base/units.ts';
-import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
-import type { ClusterState } from '../cluster-state.ts';
-import { knowsDataSets } from '../cluster-format.ts';
-import type { Change, ChangeLog, LaterWrite } from '../records/changes.ts';
-import type { JobRecord } from '../records/job-record.ts';
-import { folded, isLaterThan, writeOf, type SnapshotTime } from './later-write.ts';
-import { setsAround, snapshotJobs, type SnapshotSet, publishedSetOf } from './snapshot-record.ts';
-import { pathsUpwards } from '../rule-book.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { MIB } from '../../base/units.ts';
+import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
+import type { ClusterState } from '../../cluster/state/cluster-state.ts';
+import type { Command } from '../../cluster/state/commands.ts';
+import { knowsDataSets } from '../../cluster/state/cluster-format.ts';
+import { withChanges } from '../../cluster/state/apply/apply-change.ts';
+import { changesAfter } from '../../cluster/state/records/change-search.ts';
+import { isWrite, type Change, type ChangeDraft } from '../../cluster/state/records/changes.ts';
+import type { JobRecord } from '../../cluster/state/records/job-record.ts';
+import {
+  folded,
+  isLaterThan,
+  keptIn,
+  writeOf,
+  type KeptWrites,
+  type LaterWrite,
+  type SnapshotTime,
+  type Write,
+} from './later-write.ts';
+import {
+  setsAround,
+  snapshotJobs,
+  type SnapshotSet,
+  publishedSetOf,
+} from '../../cluster/state/snapshots/snapshot-record.ts';
+import { pathsUpwards } from '../../cluster/state/rule-book.ts';
 
 /** Of all paths together. Beyond it, one directory stands for the files of the root that has the most. */
 export const LATER_MAX_CHARS = 8 * MIB;
 
-export type LaterWrites = Pick<ChangeLog, 'laterFiles' | 'laterTrees'>;
-
-type Added = Omit<Change, 'kind'>;
+type Added = Write & Pick<Change, 'path' | 'isDeep'>;
 type Lacker = readonly [root: string, oldest: SnapshotTime];
 
 /** For which roots a list of files was kept. While they stay as they are, a step elsewhere need not go through it. */
-const lackers = new WeakMap<ChangeLog['laterFiles'], readonly Lacker[]>();
+const lackers = new WeakMap<readonly LaterWrite[], readonly Lacker[]>();
+
+/** As `withChanges`, for changes among which an earlier release may have writes. */
+export function withOldChanges(state: ClusterState, drafts: readonly ChangeDraft[]): ClusterState {
+  const { lastSnapshot, changes } = state;
+  const stamped = drafts.map((draft) =>
+    isWrite(draft) && !draft.isSeen && lastSnapshot > 0
+      ? { ...draft, afterSnapshot: lastSnapshot }
+      : draft,
+  );
+  const next = withChanges(state, stamped);
+  const added = stamped.map((draft, at) => ({ ...draft, number: changes.last + 1 + at }));
+  const later = foldedBetween(state, next, added);
+  return later.length > 0 ? withKept(next, later) : next;
+}
+
+/** After any other command. It may have folded the log, or have ended a snapshot that lacked writes. */
+export function withKeptAfter(
+  before: ClusterState,
+  state: ClusterState,
+  { kind }: Command,
+): ClusterState {
+  if (state.lastSnapshot === 0) return state;
+  const later = foldedBetween(before, state, []);
+  const hasStep = changesAfter(state.changes, before.changes.last).some((it) => it.kind === 'step');
+  const isRemoval = kind === 'snapshot.remove' || kind === 'cache.free';
+  const hasEnded = isRemoval && publisherCountOf(state) < publisherCountOf(before);
+  return later.length > 0 || hasStep || hasEnded ? withKept(state, later) : state;
+}
+
+function publisherCountOf(state: ClusterState): number {
+  return state.snapshots.size + state.schedules.size + snapshotJobs(state).length;
+}
+
+/** The writes on top of snapshots that the second state does not have one by one. */
+function foldedBetween(
+  before: ClusterState,
+  { changes }: ClusterState,
+  added: readonly Added[],
+): Added[] {
+  const { recent } = before.changes;
+  const oldest = changes.recent[0]?.number ?? 0;
+  const files: readonly Added[] = recent[0] === changes.recent[0] ? [] : [...recent, ...added];
+  return [
+    ...files.filter(({ isDeep, number }) => !isDeep && number < oldest),
+    ...added.filter(({ isDeep }) => isDeep),
+  ].filter(({ afterSnapshot }) => afterSnapshot);
+}
+
+function withKept(state: ClusterState, added: readonly Added[]): ClusterState {
+  return { ...state, changes: { ...state.changes, ...laterWritesOf(state, added) } };
+}
 
 /** Those of the state and the added ones, without what every snapshot has. */
-export function laterWritesOf(state: ClusterState, added: readonly Added[] = []): LaterWrites {
+export function laterWritesOf(state: ClusterState, added: readonly Added[] = []): KeptWrites {
   const loads = snapshotJobs(state);
   const oldest = new Map<string, SnapshotTime>();
   const oldestAt = (root: string): SnapshotTime => {
@@ -39,7 +105,7 @@ export function laterWritesOf(state: ClusterState, added: readonly Added[] = [])
       ...setsAround(state, path).map(({ root }) => root),
       ...loads.map(({ spec }) => spec.path),
     ].filter((root) => isAtOrBelow(root, path) || isAtOrBelow(path, root));
-  const { laterFiles, laterTrees } = state.changes;
+  const { laterFiles, laterTrees } = keptIn(state.changes);
   const writes = knowsDataSets(state) ? added : added.map(withoutNumber);
   const ofFiles = writes.filter(({ isDeep }) => !isDeep);
   const ofTrees = writes.filter(({ isDeep }) => isDeep);

@@ -1,14 +1,18 @@
-/** The order of changes among three peers with real consensus, loads and repair, on virtual time. */
+/**
+ * The order of changes among three peers with real consensus, loads and repair, on virtual time. The store is not
+ * live, so only the log tells readers of a write.
+ */
 import test, { type ExecutionContext } from 'ava';
-import type { RingloadError } from '../../../../src/base/errors.ts';
-import { DEFAULT_TIMERS } from '../../../../src/base/short-timers.ts';
-import { LEASE_MS } from '../../../../src/versions/leases/read-lease.ts';
-import { RECENT_MAX_COUNT } from '../../../../src/cluster/state/apply/apply-change.ts';
-import { JOB_DEFAULTS } from '../../../../src/load/job/spec/spec.ts';
-import { MOUNT } from '../../../sim/cluster/sim-ufs.ts';
-import { CONFIG, type FleetPeer } from '../../../sim/fleet/fleet-peer.ts';
-import { Fleet } from '../../../sim/fleet/fleet.ts';
-import { statAsThread } from '../../../sim/cluster/thread-reads.ts';
+import type { RingloadError } from '../../../src/base/errors.ts';
+import { peerId } from '../../../src/base/ids.ts';
+import { WAITING_MAX_COUNT } from '../../../src/write/write-log.ts';
+import { LEASE_MS } from '../../../src/versions/leases/read-lease.ts';
+import { RECENT_MAX_COUNT } from '../../../src/cluster/state/apply/apply-change.ts';
+import { JOB_DEFAULTS } from '../../../src/load/job/spec/spec.ts';
+import { MOUNT } from '../../sim/cluster/sim-ufs.ts';
+import { CONFIG, type FleetPeer } from '../../sim/fleet/fleet-peer.ts';
+import { Fleet } from '../../sim/fleet/fleet.ts';
+import { statAsThread } from '../../sim/cluster/thread-reads.ts';
 
 const ROOT = `${MOUNT}/data`;
 const [A, B, C] = [`${ROOT}/a`, `${ROOT}/b`, `${ROOT}/c`];
@@ -23,18 +27,17 @@ class Story {
   #count = 0;
 
   /** All peers hold A, B and C. */
-  static async open(t: ExecutionContext, takesWrites = true, peerCount = 3): Promise<Story> {
+  static async open(t: ExecutionContext): Promise<Story> {
     const story = new Story();
-    const { fleet, ufs } = story;
+    const { fleet } = story;
     t.teardown(() => fleet.close());
-    ufs.takesWrites = takesWrites;
-    await fleet.startFormed(peerCount);
+    await fleet.startFormed(3);
     await fleet.until('a leader', () => fleet.peers.every((p) => p.services?.cluster.leader()));
     story.leader = fleet.leader!;
     const followers = fleet.peers.filter((peer) => peer !== story.leader);
     [story.writer, story.other] = followers as [FleetPeer, FleetPeer];
     for (const path of [A, B, C]) story.put(path);
-    await story.load(peerCount);
+    await story.load();
     return story;
   }
 
@@ -54,13 +57,10 @@ class Story {
   async write(paths: readonly string[], change: () => unknown): Promise<number> {
     const { time } = this.fleet.world;
     const fromMs = time.nowMs;
+    change();
     const writing = this.writer
-      .services!.order.writes.begin(paths, 'write')
-      .then(async (notice) => {
-        change();
-        await notice.end(true);
-        return time.nowMs - fromMs;
-      });
+      .services!.order.writes.add(paths, 'write')
+      .then(() => time.nowMs - fromMs);
     return this.fleet.settle('a write', writing);
   }
 
@@ -102,16 +102,13 @@ class Story {
   }
 
   untilCurrent(): Promise<void> {
-    const isCurrent = ({ services }: FleetPeer) => services!.order.lease.leftMs > 0;
-    return this.fleet.until('leases', () => this.fleet.running.every(isCurrent));
+    return this.fleet.takeLeases();
   }
 
   cutOff(peer: FleetPeer): void {
     this.fleet.isolated = peer.address;
   }
 }
-
-const countOf = ({ services }: FleetPeer, name: string) => services!.counts.get(name) ?? 0;
 
 test.serial(
   'order: a current peer does not ask the store, and a write touches one file',
@@ -135,31 +132,28 @@ test.serial('order: many writes share few entries of the log', async (t) => {
   const { order, cluster } = story.writer.services!;
   const { last, revision } = cluster.changes.log;
   const writes = Array.from({ length: 100 }, async (_, at) => {
-    await (await order.writes.begin([`${ROOT}/${at}`], 'write')).end(true);
+    await order.writes.add([`${ROOT}/${at}`], 'write');
   });
   await story.fleet.settle('writes', Promise.all(writes));
   await story.fleet.pass(100);
   t.is(cluster.changes.log.last - last, 100);
-  t.true(cluster.changes.log.revision - revision <= 4);
+  t.true(cluster.changes.log.revision - revision <= 2);
 });
 
 for (const role of ['other', 'leader'] as const) {
-  test.serial(
-    `order: a peer (${role}) that is cut off delays writes once, and asks the store`,
-    async (t) => {
-      const story = await Story.open(t);
-      await story.replace(C);
-      await story.fleet.pass(2 * LEASE_MS);
-      story.cutOff(story[role]);
-      const firstMs = await story.replace(A);
-      t.true(story[role].services!.order.lease.leftMs <= 0);
-      t.true(firstMs <= 5000, `${firstMs} ms`);
-      t.true((await story.replace(B)) < 100);
-      await story.expectTruth(t, A, B);
-      t.is(countOf(story[role], 'reads_without_lease_total store') > 0, true);
-      t.is(countOf(story.writer, 'writes_unordered_total'), 0);
-    },
-  );
+  test.serial(`order: a peer (${role}) that is cut off delays writes once`, async (t) => {
+    const story = await Story.open(t);
+    await story.replace(C);
+    await story.fleet.pass(2 * LEASE_MS);
+    story.cutOff(story[role]);
+    const firstMs = await story.replace(A);
+    t.true(story[role].services!.order.lease.leftMs <= 0);
+    t.true(firstMs <= 5000, `${firstMs} ms`);
+    t.true((await story.replace(B)) < 100);
+    story.fleet.isolated = undefined;
+    await story.untilCurrent();
+    await story.expectTruth(t, A, B);
+  });
 }
 
 test.serial('order: a new leader waits for the leases that the last one has granted', async (t) => {
@@ -173,59 +167,41 @@ test.serial('order: a new leader waits for the leases that the last one has gran
   t.true(story.other.services!.order.lease.leftMs > 0);
   await story.replace(A);
   t.true(story.other.services!.order.lease.leftMs <= 0);
-  await story.expectTruth(t, A);
-});
-
-test.serial('order: a silent store delays a cut-off peer once', async (t) => {
-  const story = await Story.open(t);
-  const { other, fleet, ufs } = story;
-  const loaded = story.truth(A);
-  story.cutOff(other);
-  await fleet.pass(LEASE_MS);
-  ufs.weather.latencyMaxMs = 1e9;
-  story.put(A);
-  t.is(await story.read(other, A), loaded);
-  const fromMs = fleet.world.time.nowMs;
-  t.is(await story.read(other, B), story.truth(B));
-  t.true(fleet.world.time.nowMs - fromMs <= 100);
-  t.is(countOf(other, 'reads_without_lease_total cache'), 2);
-  ufs.weather = ufs.fairWeather();
-  story.put(B);
-  await fleet.pass(2 * DEFAULT_TIMERS.probeMs);
-  t.is(await story.read(other, B), story.truth(B));
-});
-
-test.serial('order: a writer dies after the store has changed', async (t) => {
-  const story = await Story.open(t);
-  const { writer, leader, fleet } = story;
-  await fleet.settle('an intent', writer.services!.order.writes.begin([A], 'write'));
-  story.put(A);
-  writer.powerOff();
-  await story.expectTruth(t, A);
-  await fleet.until('the intent to be closed', () => !leader.services!.cluster.changes.isOpen(A));
-  await story.expectTruth(t, A);
-  await story.start(writer);
-  await story.untilCurrent();
-  await story.expectTruth(t, A);
 });
 
 test.serial(
-  'order: a write without a quorum outlives its writer, and is ordered later',
+  'order: writes at a cut-off peer wait for no leader, and are ordered later',
   async (t) => {
     const story = await Story.open(t);
-    const { writer, fleet } = story;
+    const { writer, leader, fleet } = story;
     story.cutOff(writer);
     await story.replace(A);
-    t.true((await story.write([B], () => story.ufs.delete(B))) < 3500, 'it waits for no leader');
-    t.is(countOf(writer, 'writes_unordered_total'), 2);
-    t.is(await story.read(writer, A), story.truth(A));
-    writer.powerOff();
+    t.true((await story.write([B], () => story.ufs.delete(B))) < 100);
+    const { changes } = leader.services!.cluster;
+    t.false(changes.doubts({ path: A }));
     fleet.isolated = undefined;
-    await story.start(writer);
-    await fleet.until('an empty journal', () => writer.files.changes.journal.stored.length === 0);
+    await fleet.until('the writes', () => changes.doubts({ path: B }));
+    await story.untilCurrent();
     await story.expectTruth(t, A, B);
   },
 );
+
+test.serial('order: a mark of the store stands for the writes that find no room', async (t) => {
+  const story = await Story.open(t);
+  const { writer, leader, fleet } = story;
+  const { queue } = writer.services!.order;
+  story.cutOff(writer);
+  await story.write(
+    Array.from({ length: WAITING_MAX_COUNT }, (_, at) => `${MOUNT}/out/${at}`),
+    () => undefined,
+  );
+  await story.replace(A);
+  t.is(queue.count, WAITING_MAX_COUNT);
+  fleet.isolated = undefined;
+  await fleet.until('the mark', () => leader.services!.cluster.changes.doubts({ path: A }));
+  await story.untilCurrent();
+  await story.expectTruth(t, A);
+});
 
 test.serial('order: a record that comes after the write of its file does not count', async (t) => {
   const story = await Story.open(t);
@@ -281,7 +257,7 @@ test.serial(
 test.serial(
   'order: a removal by a load reaches a member that was away, without the store',
   async (t) => {
-    const story = await Story.open(t, false);
+    const story = await Story.open(t);
     const { other, fleet, ufs } = story;
     other.powerOff();
     ufs.delete(A);
@@ -296,37 +272,36 @@ test.serial(
   },
 );
 
-test.serial('order: a write waits for one entry of the log', async (t) => {
-  const story = await Story.open(t);
-  await story.replace(C);
-  await story.fleet.pass(2 * LEASE_MS);
-  const { order, cluster } = story.writer.services!;
-  const { revision } = cluster.changes.log;
-  const notice = await story.fleet.settle('an intent', order.writes.begin([A], 'write'));
-  story.put(A);
-  t.true(await notice.end(true));
-  t.is(cluster.changes.log.revision, revision + 1);
-  await story.expectTruth(t, A);
-});
+test.serial(
+  'order: a write is one entry of the log, which all current peers have applied',
+  async (t) => {
+    const story = await Story.open(t);
+    await story.untilCurrent();
+    const logs = () => story.fleet.peers.map(({ services }) => services!.cluster.changes.log);
+    const { revision } = story.leader.services!.cluster.changes.log;
+    const { writes } = story.writer.services!.order;
+    const after = await story.fleet.settle('a write', writes.add([A], 'write').then(logs));
+    for (const log of after) t.is(log.revision, revision + 1);
+  },
+);
 
-test.serial('order: a load that follows a write at once is not overtaken by it', async (t) => {
-  const story = await Story.open(t);
-  const { fleet, writer, leader } = story;
-  await story.replace(C);
-  await fleet.pass(2 * LEASE_MS);
-  const { jobs, cluster } = leader.services!;
-  const spec = { ...JOB_DEFAULTS, path: ROOT, replicaCount: 3 };
-  const notice = await fleet.settle('an intent', writer.services!.order.writes.begin([A], 'write'));
-  story.put(A);
-  await notice.end(true);
-  let wasOpen: boolean | undefined;
-  cluster.state.onCommand(({ kind }) => {
-    if (kind === 'job.submit') wasOpen = cluster.changes.isOpen(A);
-  });
-  story.ufs.weather.latencyMaxMs = 0;
-  await fleet.settle('a submit', jobs.submit(spec));
-  t.is(wasOpen, false);
-});
+test.serial(
+  'order: a peer without a lease learns of an open rename before it writes',
+  async (t) => {
+    const story = await Story.open(t);
+    const { fleet, leader, writer } = story;
+    await fleet.until('no lease', () => writer.services!.order.lease.leftMs <= 0);
+    story.cutOff(writer);
+    const runner = { peer: peerId('gone'), generation: 1 };
+    const rename = { id: 'id', source: `${MOUNT}/tmp`, target: ROOT, runner, after: 0 };
+    const { proposer } = leader.services!.cluster;
+    await fleet.settle('a rename', proposer.commit({ kind: 'rename.begin', ...rename }));
+    await fleet.settle('its barrier', leader.services!.order.queue.untilApplied());
+    fleet.isolated = undefined;
+    const begun = writer.services!.renames.notices.begin([A], undefined);
+    await t.throwsAsync(fleet.settle('a write', begun), { code: 'overloaded' });
+  },
+);
 
 test.serial('order: a planned change of leader keeps the leases alive', async (t) => {
   const story = await Story.open(t);
@@ -342,80 +317,8 @@ test.serial('order: a planned change of leader keeps the leases alive', async (t
   t.is(fleet.leader, writer);
 });
 
-test.serial('order: a mount that has stopped taking writes needs no leader', async (t) => {
-  const story = await Story.open(t);
-  const { fleet, other } = story;
-  await story.replace(C);
-  await fleet.setWrites(false);
-  await fleet.pass(1000);
-  await story.read(other, A);
-  story.cutOff(other);
-  await fleet.pass(2 * LEASE_MS);
-  const loaded = story.truth(A);
-  story.put(A);
-  t.is(await story.read(other, A), loaded);
-});
-
-/** Of five peers only the writer and the other one run. */
-async function withoutQuorum(t: ExecutionContext): Promise<[Story, FleetPeer[]]> {
-  const story = await Story.open(t, true, 5);
-  const off = story.fleet.peers.filter((peer) => peer !== story.writer && peer !== story.other);
-  for (const peer of off) peer.powerOff();
-  return [story, off];
-}
-
-test.serial(
-  'order: a peer in reach keeps a write without a quorum across its restart',
-  async (t) => {
-    const [story] = await withoutQuorum(t);
-    const { other, writer, fleet, ufs } = story;
-    await story.replace(A);
-    const refused = writer.services!.order.writes.begin([B], 'write').then((it) => it.end(false));
-    t.false(await fleet.settle('a refused write', refused));
-    ufs.weather.unavailable = 1;
-    t.is(await story.read(other, B), story.truth(B));
-    other.powerOff();
-    await story.start(other);
-    t.is(await story.read(other, A), 'ufs_unavailable');
-    t.is(await story.read(other, C), story.truth(C));
-  },
-);
-
-test.serial(
-  'order: a peer in reach orders the writes of a writer that never returns',
-  async (t) => {
-    const [story, off] = await withoutQuorum(t);
-    const { other, writer, fleet } = story;
-    await story.replace(A);
-    await fleet.settle('a start', writer.services!.order.writes.begin([B], 'write'));
-    story.put(B);
-    writer.powerOff();
-    for (const peer of off) await story.start(peer);
-    await fleet.until('an empty journal', () => other.files.changes.journal.stored.length === 0);
-    await story.untilCurrent();
-    await story.expectTruth(t, A, B);
-  },
-);
-
-test.serial('order: what a writer orders itself, the peers in reach do not repeat', async (t) => {
-  const [story, off] = await withoutQuorum(t);
-  const { other, writer, fleet } = story;
-  for (let count = 0; count < 3; count++) await story.replace(A);
-  await story.replace(B);
-  other.powerOff();
-  for (const peer of off) await story.start(peer);
-  await fleet.until('an empty journal', () => writer.files.changes.journal.stored.length === 0);
-  const { changes } = writer.services!.cluster;
-  const { last } = changes.log;
-  await story.start(other);
-  await fleet.until('an empty journal', () => other.files.changes.journal.stored.length === 0);
-  await fleet.pass(10_000);
-  t.is(changes.log.last, last);
-  await story.expectTruth(t, A, B);
-});
-
 test.serial('order: a late offer of repair brings no removed file back', async (t) => {
-  const story = await Story.open(t, false);
+  const story = await Story.open(t);
   const { other, leader, fleet } = story;
   const [old] = await other.catalog.getAll([A]);
   story.ufs.delete(A);
@@ -428,7 +331,7 @@ test.serial('order: a late offer of repair brings no removed file back', async (
 test.serial(
   'order: a member that alone has a deleted file removes it when it is back',
   async (t) => {
-    const story = await Story.open(t, false);
+    const story = await Story.open(t);
     const { other, leader, writer, fleet } = story;
     other.powerOff();
     for (const { catalog } of [leader, writer]) await catalog.delete(A);

@@ -1,13 +1,9 @@
-/** What the order of changes asks the stores. */
+/** What the check of a doubted record asks the store. */
 import { type Clock, withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { UnderStores, UfsObject } from '../../stores/under-store.ts';
 
 const STAT_TIMEOUT_MS = 20_000;
-
-export function writableMountsOf(stores: UnderStores): string[] {
-  return stores.mounts.filter((mount) => takesWrites(stores, mount));
-}
 
 /** Undefined if the store has no such object. */
 export async function objectIn(
@@ -21,14 +17,5 @@ export async function objectIn(
   } catch (thrown) {
     if (toRingloadError(thrown).code === 'ufs_not_found') return undefined;
     throw thrown;
-  }
-}
-
-function takesWrites(stores: UnderStores, mount: string): boolean {
-  try {
-    return stores.storeOf(mount).writer !== undefined;
-  } catch {
-    // This peer cannot use the mount at all.
-    return false;
   }
 }

@@ -5,40 +5,31 @@
 import { withTimeout } from '../../base/clock.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import {
-  snapshotSetAt,
-  type SnapshotState,
-} from '../../cluster/state/snapshots/snapshot-record.ts';
+import { snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
 import { isUnreachable } from '../../stores/reach.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
-import type { LevelRequest } from '../engine/door.ts';
-import type { FileReader, FileReaderOptions } from '../engine/file-reader.ts';
-import { PAGE_MAX_COUNT, type LaterWrites, type WrittenSource } from './written-files.ts';
+import type { LevelRequest } from '../../read/engine/door.ts';
+import type { FileReaderOptions } from '../../read/engine/file-reader.ts';
+import type {
+  PlainFiles,
+  WrittenListing,
+  WrittenReader,
+} from '../../read/snapshots/later-writes.ts';
+import type { LoggedWrites } from './snapshot-writes.ts';
+import { PAGE_MAX_COUNT, WrittenFiles, type WrittenSource } from './written-files.ts';
 
-type Options = Pick<FileReaderOptions, 'stores' | 'reach' | 'renames' | 'clock' | 'statTimeoutMs'>;
-
-interface Parts {
-  readonly state: () => SnapshotState;
-  readonly writes: Pick<LaterWrites, 'leftAt'>;
-}
-
-/** The engine as it is without snapshots. */
-interface PlainFiles extends Pick<FileReader, 'find' | 'listRecords' | 'mayTrustCaches'> {
-  fileOf(object: UfsObject): FileRecord;
-}
-
-export class WrittenSources {
-  readonly #options: Options;
-  readonly #parts: Parts;
+export class WrittenSources implements WrittenReader {
+  readonly #writes: LoggedWrites;
+  readonly #options: FileReaderOptions;
   readonly #files: PlainFiles;
 
-  constructor(options: Options, parts: Parts, files: PlainFiles) {
+  constructor(writes: LoggedWrites, options: FileReaderOptions, files: PlainFiles) {
+    this.#writes = writes;
     this.#options = options;
-    this.#parts = parts;
     this.#files = files;
   }
 
-  readonly inCaches: WrittenSource = {
+  readonly #inCaches: WrittenSource = {
     find: async (path) => {
       const { files } = await this.#files.listRecords({ root: path, limit: 1 });
       return files.find((file) => file.path === path);
@@ -49,19 +40,25 @@ export class WrittenSources {
     },
   };
 
-  sourceFor({ isLoadedOnly, needsStore }: LevelRequest): WrittenSource {
-    if (isLoadedOnly) return this.inCaches;
-    return {
+  isDeleted(path: string): boolean {
+    return this.#leftAt(path) === null;
+  }
+
+  listing({
+    isLoadedOnly,
+    needsStore,
+  }: Pick<LevelRequest, 'isLoadedOnly' | 'needsStore'>): WrittenListing {
+    const atStore: WrittenSource = {
       find: (path) => (needsStore ? this.#find(path) : this.#findOrRecall(path)),
       list: (request) => this.#list(request),
     };
+    return new WrittenFiles(this.#writes, isLoadedOnly ? this.#inCaches : atStore);
   }
 
-  /** As `LaterWrites` has it, for a file in a snapshot directory whose freshness allows that. */
-  leftAt(path: string): UfsObject | null | undefined {
-    const { state, writes } = this.#parts;
-    const mayTell = snapshotSetAt(state(), path) && this.#files.mayTrustCaches(path);
-    return mayTell ? writes.leftAt(path) : undefined;
+  /** As `LoggedWrites` has it, for a file in a snapshot directory whose freshness allows that. */
+  #leftAt(path: string): UfsObject | null | undefined {
+    const mayTell = snapshotSetAt(this.#options.loaded(), path) && this.#files.mayTrustCaches(path);
+    return mayTell ? this.#writes.leftAt(path) : undefined;
   }
 
   #find(path: string): Promise<FileRecord | undefined> {
@@ -74,11 +71,11 @@ export class WrittenSources {
   async #findOrRecall(path: string): Promise<FileRecord | undefined> {
     const recall = async (left: UfsObject | null): Promise<FileRecord | undefined> =>
       // A load may have brought a later version than that of the write.
-      (await this.inCaches.find(path)) ?? (left ? this.#files.fileOf(left) : undefined);
-    const known = (await this.#options.reach.isAway(path)) ? this.leftAt(path) : undefined;
+      (await this.#inCaches.find(path)) ?? (left ? this.#files.fileOf(left) : undefined);
+    const known = (await this.#options.reach.isAway(path)) ? this.#leftAt(path) : undefined;
     if (known !== undefined) return recall(known);
     return this.#find(path).catch((thrown: unknown) => {
-      const left = isUnreachable(thrown) ? this.leftAt(path) : undefined;
+      const left = isUnreachable(thrown) ? this.#leftAt(path) : undefined;
       if (left === undefined) throw thrown;
       return recall(left);
     });

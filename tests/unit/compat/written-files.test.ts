@@ -1,6 +1,8 @@
 import test from 'ava';
-import type { FileRecord } from '../../../../src/cache/file-catalog.ts';
-import { WrittenFiles } from '../../../../src/read/snapshots/written-files.ts';
+import type { FileRecord } from '../../../src/cache/file-catalog.ts';
+import { WrittenFiles } from '../../../src/compat/later-writes/written-files.ts';
+import type { SnapshotRecord } from '../../../src/cluster/state/snapshots/snapshot-record.ts';
+import type { LaterWrites } from '../../../src/read/snapshots/later-writes.ts';
 
 const ROOT = 's3://b/d';
 const fileOf = (path: string, version: string) => ({ path, version }) as FileRecord;
@@ -10,26 +12,32 @@ const named = (stem: string, count: number): string[] =>
 /** Lists the root of a snapshot with the files a and z, in runs of 1,000 written names. */
 async function listing(inStore: string[], written: string[], trees: string[] = []) {
   const requests = { find: 0, list: 0 };
-  const files = new WrittenFiles({
-    find: (path) => {
-      requests.find += 1;
-      return Promise.resolve(inStore.includes(path) ? fileOf(path, 'new') : undefined);
+  const list: LaterWrites['list'] = (_, { after = '' }) => {
+    const left = written.filter((path) => path > after).map((path) => ({ path }));
+    return { items: left.slice(0, 1000), end: left[1000] && left[999]!.path, trees };
+  };
+  const files = new WrittenFiles(
+    { list },
+    {
+      find: (path) => {
+        requests.find += 1;
+        return Promise.resolve(inStore.includes(path) ? fileOf(path, 'new') : undefined);
+      },
+      list: ({ root, after = '', limit }) => {
+        requests.list += 1;
+        const paths = inStore.filter((path) => path.startsWith(`${root}/`) && path > after);
+        const items = paths.slice(0, limit).map((path) => fileOf(path, 'new'));
+        return Promise.resolve({ items, end: paths[limit] && paths[limit - 1] });
+      },
     },
-    list: ({ root, after = '', limit }) => {
-      requests.list += 1;
-      const paths = inStore.filter((path) => path.startsWith(`${root}/`) && path > after);
-      const items = paths.slice(0, limit).map((path) => fileOf(path, 'new'));
-      return Promise.resolve({ items, end: paths[limit] && paths[limit - 1] });
-    },
-  });
+  );
   const shown: string[] = [];
   for (let after: string | undefined = ''; after !== undefined;) {
     const from: string = after;
     const items = [`${ROOT}/a`, `${ROOT}/t/old`, `${ROOT}/z`].filter((path) => path > from);
-    const left = written.filter((path) => path > from).map((path) => ({ path }));
     const run = await files.over(
+      {} as SnapshotRecord,
       () => Promise.resolve({ items: items.map((path) => fileOf(path, 'old')) }),
-      { items: left.slice(0, 1000), end: left[1000] && left[999]!.path, trees },
       { root: ROOT, after: from, limit: 1000 },
     );
     shown.push(
