@@ -110,7 +110,7 @@ const WINGS = {
   load: ['*', 'fill', 'job'],
   read: ['*', 'rights', 'server', 'engine', 'snapshots', 'readiness'],
   repair: ['*', 'verify', 'spares', 'snapshots'],
-  write: ['changes', '*', 'renames'],
+  write: ['*', 'renames'],
   http: ['s3', '*'],
   admin: ['*', 'config', 'obs', 'mounts', 'doctor'],
   cli: ['sample', '*'],

@@ -10,7 +10,7 @@ import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import type { Command } from '../cluster/state/commands.ts';
 import { CHANGES_FORMAT, type ChangeDraft } from '../cluster/state/records/changes.ts';
 import type { LaterWrites } from '../read/snapshots/later-writes.ts';
-import type { ChangeQueue } from '../write/changes/change-queue.ts';
+import type { ChangeQueue } from '../versions/change-queue.ts';
 import { GoneWriters } from './gone-writers.ts';
 import { SnapshotWrites } from './later-writes/snapshot-writes.ts';
 import { WrittenSources } from './later-writes/written-sources.ts';

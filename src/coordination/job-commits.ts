@@ -1,7 +1,7 @@
 /** How the leader commits the commands of jobs, so that readers and writes see them in the right order. */
 import type { Command } from '../cluster/state/commands.ts';
 import type { StepParts } from '../write/snapshots/steps.ts';
-import type { ChangeQueue } from '../write/changes/change-queue.ts';
+import type { ChangeQueue } from '../versions/change-queue.ts';
 
 export interface JobCommitsOptions {
   /** A name that no other start of any peer has. */

@@ -8,7 +8,7 @@ import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import type { StateRules } from '../cluster/membership/consensus/replicated-state.ts';
 import { COMPAT } from '../compat/io/open-compat.ts';
 import type { LaterWrites } from '../read/snapshots/later-writes.ts';
-import type { ChangeQueue } from '../write/changes/change-queue.ts';
+import type { ChangeQueue } from '../versions/change-queue.ts';
 import type { JobId } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { FileCatalog } from '../cache/file-catalog.ts';

@@ -51,7 +51,7 @@ import type { SnapshotReader } from '../read/snapshots/snapshot-reader.ts';
 import type { UnderStoreDependencies } from '../stores/dependencies.ts';
 import type { MountConfig } from '../stores/mounts.ts';
 import type { UnderStore, UnderStores } from '../stores/under-store.ts';
-import type { SweptFile } from '../write/changes/io/swept-file.ts';
+import type { SweptFile } from '../versions/io/swept-file.ts';
 import type { KeptWrites } from '../write/objects/kept-writes.ts';
 import type { WriteNotices } from '../write/objects/object-writes.ts';
 import type { Writes } from '../write/objects/writes.ts';

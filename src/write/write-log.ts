@@ -11,7 +11,7 @@ import type { ChangeDraft, WriteKind } from '../cluster/state/records/changes.ts
 import { marksOfStore } from '../cluster/state/store-marks.ts';
 import { mountOf } from '../stores/path.ts';
 import type { UnderStores } from '../stores/under-store.ts';
-import type { ChangeQueue } from './changes/change-queue.ts';
+import type { ChangeQueue } from '../versions/change-queue.ts';
 
 /** While so many changes wait, a mark of the store stands for further writes. */
 export const WAITING_MAX_COUNT = 100_000;

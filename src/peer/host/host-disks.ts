@@ -26,7 +26,7 @@ import {
 import { openStateFile } from '../../guests/io/state-file.ts';
 import { FailureFile, failureListPath } from '../../load/job/leader/io/failure-file.ts';
 import { openFileLogStorage } from '../../raft/io/file-log-storage.ts';
-import { openSweptFile } from '../../write/changes/io/swept-file.ts';
+import { openSweptFile } from '../../versions/io/swept-file.ts';
 import { catalogFolder, closeFoldersWithNames } from '../data-dir.ts';
 import { EARLIER_RELEASES } from '../earlier-releases.ts';
 import type { HostOptions } from '../node-options.ts';

@@ -13,7 +13,7 @@ import type { CachedFile, Caches } from '../../load/job/leader/deleted-files.ts'
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import { comparePaths } from '../../stores/path.ts';
 import { MergedCatalogue } from '../../repair/verify/merged-catalogue.ts';
-import type { ChangeQueue } from '../changes/change-queue.ts';
+import type { ChangeQueue } from '../../versions/change-queue.ts';
 import type { Owners } from '../../base/model/placement.ts';
 import {
   updateOtherHolders,

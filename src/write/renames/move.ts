@@ -12,7 +12,7 @@ import type { StoredWrite } from '../objects/kept-writes.ts';
 import { checkedSignal } from '../../stores/change-checks.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import type { DescribedObject, UfsObject, UnderStore } from '../../stores/under-store.ts';
-import type { ChangeQueue } from '../changes/change-queue.ts';
+import type { ChangeQueue } from '../../versions/change-queue.ts';
 import type { WriteLog } from '../write-log.ts';
 import type { Pauses } from '../once/pauses.ts';
 import type { Tree } from './listed-tree.ts';

@@ -13,7 +13,7 @@ import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command, StepCommand } from '../../cluster/state/commands.ts';
-import type { ChangeQueue } from '../changes/change-queue.ts';
+import type { ChangeQueue } from '../../versions/change-queue.ts';
 import type { ReadLease } from '../../versions/leases/read-lease.ts';
 
 export interface StepsOptions {

@@ -3,7 +3,7 @@ import type { AuditEntry } from '../../../src/base/model/reports/audit.ts';
 import type { NoteFile } from '../../../src/base/model/note-file.ts';
 import type { MountRecord } from '../../../src/cluster/state/records/mount-record.ts';
 import type { Disks } from '../../../src/peer/platform.ts';
-import type { SweptFile } from '../../../src/write/changes/io/swept-file.ts';
+import type { SweptFile } from '../../../src/versions/io/swept-file.ts';
 import { memoryStateFile } from '../../support/memory/memory-state-file.ts';
 import type { Life } from './life.ts';
 

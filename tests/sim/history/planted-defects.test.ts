@@ -4,7 +4,7 @@
  */
 import test from 'ava';
 import { GuestHost } from '../../../src/cluster/membership/guests/guest-host.ts';
-import { ChangeQueue } from '../../../src/write/changes/change-queue.ts';
+import { ChangeQueue } from '../../../src/versions/change-queue.ts';
 import { RulesInForce } from '../../../src/cluster/state/rule-book.ts';
 import { Currency } from '../../../src/versions/leases/currency.ts';
 import { sampled, sampleOf } from '../../support/depth.ts';

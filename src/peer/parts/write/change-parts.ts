@@ -2,8 +2,8 @@
  * Opens the log of changes on this peer: its lease, its catalogue as changes leave it, and what enters
  * changes, writes and steps of snapshots.
  */
-import { ChangeQueue } from '../../../write/changes/change-queue.ts';
-import type { SweptFile } from '../../../write/changes/io/swept-file.ts';
+import { ChangeQueue } from '../../../versions/change-queue.ts';
+import type { SweptFile } from '../../../versions/io/swept-file.ts';
 import { LeaderLine } from '../../../versions/leases/leader-line.ts';
 import { LeaseGrants } from '../../../versions/leases/lease-grants.ts';
 import type { FollowedMounts } from '../../../stores/mounts.ts';

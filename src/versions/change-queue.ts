@@ -2,13 +2,13 @@
  * Brings the changes of this peer into the log, in their order. They travel in groups. One group is under way at a
  * time, and is repeated until a leader takes it. All that comes meanwhile shares the next one.
  */
-import { sleep, within, type Clock, type Timer } from '../../base/clock.ts';
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { Logger } from '../../base/logger.ts';
-import type { Call } from '../../base/calls/peer-call.ts';
-import type { ChangeDraft, ChangeGroup } from '../../cluster/state/records/changes.ts';
-import type { Currency } from '../../versions/leases/currency.ts';
-import type { LeaderLine } from '../../versions/leases/leader-line.ts';
+import { sleep, within, type Clock, type Timer } from '../base/clock.ts';
+import { RingloadError, toRingloadError } from '../base/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { Call } from '../base/calls/peer-call.ts';
+import type { ChangeDraft, ChangeGroup } from '../cluster/state/records/changes.ts';
+import type { Currency } from './leases/currency.ts';
+import type { LeaderLine } from './leases/leader-line.ts';
 
 /** These keep a group below the largest command. */
 const GROUP_MAX_COUNT = 1000;

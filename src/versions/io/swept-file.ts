@@ -1,8 +1,8 @@
 /** The file that says how far this peer has swept the changes, across its restarts. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ClusterId } from '../../../base/ids.ts';
-import { replaceFile } from '../../../base/io/replace-file.ts';
+import type { ClusterId } from '../../base/ids.ts';
+import { replaceFile } from '../../base/io/replace-file.ts';
 
 const SWEPT_FORMAT = 1;
 
