@@ -326,8 +326,9 @@ export class RingloadClient implements AsyncDisposable {
   }
 
   /** As {@link stat}, for a FUSE mount. `isDirectory` in the details of an error tells what else the name is. */
-  async lookUp(path: string, by: LookupBy): Promise<FileStat> {
-    const headers = { prefer: `return=minimal, lookup=${by}` };
+  async lookUp(path: string, by: LookupBy, maxAgeMs?: number): Promise<FileStat> {
+    const age = maxAgeMs === undefined ? '' : `, max-age-ms=${Math.floor(maxAgeMs)}`;
+    const headers = { prefer: `return=minimal, lookup=${by}${age}` };
     return this.#value({ ...call('GET /v1/files', files.fileStat, { path }), headers });
   }
 

@@ -62,6 +62,8 @@ export interface ClientOptions {
   readonly onWarning?: (text: string) => void;
   /** Called when a call gets more time because of a rename. */
   readonly onRenaming?: () => void;
+  /** Called when a peer has answered a call for JSON, also with a final error. */
+  readonly onAnswer?: (origin: string) => void;
   /** When the time of a change is over, some more is spent to find out whether a leader is missing. */
   readonly explainsTimeouts?: boolean;
   /** To one peer. Further requests wait. Default 8. */
@@ -127,7 +129,11 @@ export class PeerCaller {
     const sent = this.#failOver(request, options, async (origin, attemptMs, stop) => {
       const response = await this.#withDeadline(attemptMs, stop, (limited) =>
         this.#json(origin, request, attemptMs, limited),
-      );
+      ).catch((thrown: unknown) => {
+        if (!toRingloadError(thrown).retryable) this.#options.onAnswer?.(origin);
+        throw thrown;
+      });
+      this.#options.onAnswer?.(origin);
       try {
         return checked(schema, response);
       } catch (error) {

@@ -1,4 +1,5 @@
 /** The types of the values that the services take and return, and that clients get. */
+import type { Checked } from '../base/model/checked.ts';
 import type { Append } from '../base/net/append.ts';
 import type { LogIndex, PeerId } from '../base/ids.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
@@ -43,6 +44,8 @@ export type PlacementChange = ValueOf<typeof schemas.placementChange>;
 export type RecoveryPlan = ValueOf<typeof schemas.recoveryPlan>;
 
 export interface FileStat extends FileRecord {
+  /** Only for a FUSE mount, and a loaded file that follows its store. */
+  readonly checked?: Checked;
   /** Its store has `writes=live`. */
   readonly isLive?: true;
   /** Whether the record comes from a catalogue of the cluster or from the under store. */

@@ -39,6 +39,7 @@ import {
 import { SpoolThreads } from './writing/spool/spool-threads.ts';
 import { Spool } from './writing/spool/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
+import { NamesFrom } from './nodes/names-from.ts';
 import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
 import { exitAtOnce } from '../base/io/disk-queues.ts';
@@ -63,6 +64,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const counters = new Counters();
   // It may have other paths, and a new stream of changes has all names looked up again.
   const access = followAccess(settings, () => changes.reconnect('the token has changed'));
+  const namesFrom = new NamesFrom();
   const client = new RingloadClient({
     peers: settings.peers,
     // The calls that a program waits for are repeated.
@@ -70,6 +72,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     clusterId: order.known?.id,
     connectionMaxCount: CONNECTION_MAX_COUNT,
     onRenaming: () => channel.renewDeadlines(),
+    onAnswer: (origin) => namesFrom.answered(origin),
     onWarning: (text) => logger.warn(text),
     ...access,
   });
@@ -162,10 +165,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     grants,
     isWatched,
   });
-  const tree: Tree = new Tree({
-    ...shared,
-    isCurrent: () => changes.isCurrent,
-  });
+  const tree: Tree = new Tree({ namesFrom, ...shared, isCurrent: () => changes.isCurrent });
   const followers = new Followers({ ...shared, peers, grants });
   const changes = new Changes({ ...shared, tree, local, grants, followers });
   const onReplaced = (path: string): void => changes.report(path);

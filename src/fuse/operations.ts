@@ -9,6 +9,7 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Followers } from './appends/followers.ts';
 import type { Changes } from './nodes/changes.ts';
 import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
+import { kernelMsOf } from './nodes/name-index.ts';
 import { isAlias, shownName } from './nodes/names.ts';
 import { nameOf, type Node, type NodeTable } from './nodes/node-table.ts';
 import {
@@ -126,9 +127,10 @@ export function readingOperations(parts: ReadingParts): Operations {
         request.fail(ERRNO.ENOENT);
         return;
       }
-      const known = !overlay && tree.names.find(request.nodeId, name);
+      const known = !overlay && tree.names.use(request.nodeId, name);
       if (known) {
-        request.respond(entryResponse(shown(parts, known), settings, Infinity));
+        const validMs = kernelMsOf(known.deadline, performance.now());
+        request.respond(entryResponse(shown(parts, known), settings, validMs));
         return;
       }
       const parent = table.get(request.nodeId);

@@ -15,6 +15,8 @@ import type { FileChanges } from '../contract/values.ts';
 import type { ReplicatedState } from '../cluster/membership/consensus/replicated-state.ts';
 import { isAtOrBelow } from '../stores/path.ts';
 import { cutOffError, type Currency } from '../versions/leases/currency.ts';
+import type { AgeBounds } from '../cache/evidence/age-bounds.ts';
+import { needsExpiries, watchExpiries } from './earlier-mounts.ts';
 import { watchRefetches } from './refetches.ts';
 import { snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 
@@ -24,6 +26,7 @@ export interface ChangeFeedOptions {
   /** `host:port` of this peer, if it is a guest. */
   readonly guest: string | undefined;
   readonly currency: Pick<Currency, 'isCutOff' | 'isRefusing'>;
+  readonly bounds: Pick<AgeBounds, 'borderOf'>;
   readonly patienceMs: number;
   readonly clock: Clock;
 }
@@ -88,14 +91,17 @@ export class ChangeFeed {
     }
   }
 
-  /** @throws no_leader while this peer refuses reads, so that the client follows another one */
-  follow(root: string, signal: AbortSignal): AsyncIterable<FileChanges> {
+  /**
+   * @param release of the client, if it is Ringload's
+   * @throws no_leader while this peer refuses reads, so that the client follows another one
+   */
+  follow(root: string, signal: AbortSignal, release?: string): AsyncIterable<FileChanges> {
     if (this.#options.currency.isRefusing) throw cutOffError();
-    return this.#lines(root, signal);
+    return this.#lines(root, signal, release);
   }
 
-  async *#lines(root: string, signal: AbortSignal): AsyncGenerator<FileChanges> {
-    const { state, book, guest, currency, clock } = this.#options;
+  async *#lines(root: string, signal: AbortSignal, release?: string): AsyncGenerator<FileChanges> {
+    const { state, book, guest, currency, bounds, clock } = this.#options;
     const appended = new BoundedMap<string, Append>(UNSENT_MAX_COUNT);
     const follower: Follower = { root, changed: new Set(), appended, wake: () => undefined };
     const wake = (): void => {
@@ -105,6 +111,7 @@ export class ChangeFeed {
     let sentEpoch: number | undefined;
     let sentRules: string | undefined;
     const newRefetches = watchRefetches(root);
+    const newExpiries = needsExpiries(release) ? watchExpiries(root, bounds, clock) : undefined;
     this.#followers.add(follower);
     signal.addEventListener('abort', wake);
     try {
@@ -118,6 +125,7 @@ export class ChangeFeed {
         // The client must not go on serving what this peer refuses.
         const { isRefusing } = currency;
         if (isRefusing) follower.changed.add(root);
+        for (const path of newExpiries?.(state.current) ?? []) follower.changed.add(path);
         const refetched = newRefetches(state.current);
         const line: FileChanges = {
           ...(currency.isCutOff && { isCutOff: true }),

@@ -16,6 +16,7 @@
  *    file does not change under a client that has just opened it.
  * 5. An answer confirms nothing if the table may have lost an entry since it was asked for.
  */
+import type { Checked } from '../../base/model/checked.ts';
 import { MIB } from '../../base/units.ts';
 import { MissedPaths } from '../index/missed-paths.ts';
 import { AgeBounds } from './age-bounds.ts';
@@ -100,6 +101,18 @@ export class StoreStates {
   /** For every thread: how much longer the file may be served, for either reason. */
   validMs(file: TestedFile, share = 1): number {
     return this.confirmedMs(file, share) || this.untestedMs(file);
+  }
+
+  /**
+   * For every thread, and a client that remembers the file. Undefined: it has no bound. A store that is out has not
+   * answered for a whole bound until that time after its return, so the client may keep the file meanwhile.
+   */
+  checkedOf(file: TestedFile): Checked | undefined {
+    const leftMs = Math.floor(this.confirmedMs(file));
+    if (leftMs === Infinity) return undefined;
+    const { boundMs = 0 } = this.bounds.borderOf(file.path);
+    const isOut = leftMs === 0 && this.untestedMs(file) > 0;
+    return isOut ? { ageMs: 0, leftMs: boundMs >> 1 } : { ageMs: boundMs - leftMs, leftMs };
   }
 
   /** Whether the store's last word, of any age, is another state or in dispute. @param file as for `noteLookup` */

@@ -70,10 +70,16 @@ const record = {
 };
 const fileRecord = named('FileRecord', record);
 
+const checked = object({
+  ageMs: described(count, 'since the store was asked'),
+  leftMs: described(count, 'until it has to be asked again'),
+});
+
 export const fileStat = named('FileStat', {
   ...record,
   source: choice(['catalog', 'ufs']),
   isLive,
+  checked: optional(checked, 'only for a FUSE mount, and a loaded file that follows its store'),
 });
 
 export const placeOffer = named('PlaceOffer', {
@@ -114,6 +120,7 @@ export const children = named('Children', {
       ),
     }),
   ),
+  checked: optional(checked, 'what holds for all loaded files of the page that follow their store'),
   hasMarker: optional(flag, 'the store has an object with the name of the directory and a slash'),
   mtimeMs: optional(
     count,

@@ -1,8 +1,10 @@
 /** Makes entries, with their nodes, of the files and directories that peers report. */
 import type { Logger } from '../../base/logger.ts';
+import type { Checked } from '../../base/model/checked.ts';
 import { ON_SELECTED } from '../../client/peer-choice.ts';
 import type { ChildrenPage } from '../../contract/values.ts';
 import type { Counters } from '../settings.ts';
+import type { Deadline } from './name-index.ts';
 import { isAlias } from './names.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
 import type { Refetched } from './refetched.ts';
@@ -11,6 +13,9 @@ export interface Entry {
   readonly node: Node;
   readonly name: string;
   readonly isLoaded: boolean;
+  /** Of a loaded file that follows its store: as a peer has told it, or as the index of names has it. */
+  readonly checked?: Checked | undefined;
+  readonly deadline?: Deadline;
 }
 
 export type ListedFile = ChildrenPage['files'][number];
@@ -30,7 +35,13 @@ export class Entries {
     this.#refetched = refetched;
   }
 
-  ofFile(parent: Node, file: ListedFile, isLoaded: boolean, layout = file.loaded): Entry {
+  ofFile(
+    parent: Node,
+    file: ListedFile,
+    checked?: Checked,
+    layout = file.loaded,
+    isLoaded = !!layout,
+  ): Entry {
     const facts = {
       parentId: parent.id,
       path: file.path,
@@ -42,7 +53,8 @@ export class Entries {
       segmentSizeBytes: layout?.segmented === true ? layout.segmentSizeBytes : 0,
       replicaCount: isLoaded && layout ? (layout.on ? ON_SELECTED : layout.replicaCount) : 0,
     };
-    return this.#entry(this.#options.table.intern(facts, this.#refetched.isOutdated), isLoaded);
+    const node = this.#options.table.intern(facts, this.#refetched.isOutdated);
+    return this.#entry(node, isLoaded, isLoaded ? checked : undefined);
   }
 
   ofDirectory(parent: Node, path: string, isShadowed: boolean): Entry {
@@ -50,7 +62,7 @@ export class Entries {
     return this.#entry(this.#options.table.intern(facts), false);
   }
 
-  #entry(node: Node, isLoaded: boolean): Entry {
+  #entry(node: Node, isLoaded: boolean, checked?: Checked): Entry {
     const { counters, logger } = this.#options;
     const name = nameOf(node);
     if (isAlias(name)) {
@@ -60,6 +72,6 @@ export class Entries {
         name,
       });
     }
-    return { node, name, isLoaded };
+    return { node, name, isLoaded, checked };
   }
 }

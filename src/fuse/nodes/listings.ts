@@ -189,7 +189,7 @@ export class Listings {
       if (file && !isCovered) paths.add(path);
     }
     const entries = [
-      ...files.map((file) => this.#tree.entries.ofFile(directory, file, file.loaded !== undefined)),
+      ...files.map((file) => this.#tree.entries.ofFile(directory, file, listed.checked)),
       ...listed.directories.map((path) =>
         this.#tree.entries.ofDirectory(directory, path, paths.has(path)),
       ),

@@ -1,19 +1,21 @@
 /**
  * Fills the index of names: with what lookups and listings have shown, and with pages of loaded files. A name gets
- * there only if the kernel may keep it without a limit.
+ * there only if the kernel may keep it until a change or a deadline. Lookups of due names pay for the pages that renew
+ * them, so nothing is asked for files that nobody reads.
  *
  * Writers on several hosts expect each other's files at once, so a mount that writes takes only the pages.
  */
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { endsBefore, mayBeCovered } from './empty-objects.ts';
 import { shownName } from './names.ts';
-import { NameIndex } from './name-index.ts';
-import { countLeading, NamePager, PAGE_COUNT } from './name-pager.ts';
+import { isDue, NameIndex, type Deadline } from './name-index.ts';
+import { countLeading, NamePager, PAGE_COUNT, type FetchedNames } from './name-pager.ts';
 import { type Node, directoryFacts, nameOf, type NodeTable } from './node-table.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { ChangedPaths } from './changed-paths.ts';
 import type { Entries, Entry } from './entries.ts';
 import type { AskedAt, Validity } from './validity.ts';
+import type { NamesFrom } from './names-from.ts';
 import type { NameClient } from './name-search.ts';
 import type { FuseSettings, Counters } from '../settings.ts';
 
@@ -22,6 +24,7 @@ export interface LoadedNamesOptions {
   readonly table: NodeTable;
   readonly client: NameClient & Pick<RingloadClient, 'stat'>;
   readonly changed: ChangedPaths;
+  readonly namesFrom: NamesFrom;
   /** Whether changes are being heard of in time. */
   readonly isCurrent: () => boolean;
   readonly counters: Counters;
@@ -49,20 +52,49 @@ export class LoadedNames {
   }
 
   /** Undefined: a peer has to be asked. */
-  find(parentId: number, name: string): Entry | undefined {
-    const node = this.#options.isCurrent() && this.index.get(parentId, name)?.node;
-    return node ? { node, name, isLoaded: !node.isDirectory } : undefined;
+  find(parentId: number, name: string): (Entry & { readonly deadline: Deadline }) | undefined {
+    const known = this.#options.isCurrent() && this.index.get(parentId, name, performance.now());
+    if (!known) return undefined;
+    const { node, deadline } = known;
+    return { node, name, isLoaded: !node.isDirectory, deadline };
+  }
+
+  /** As `find`, for a program. */
+  use(parentId: number, name: string): ReturnType<LoadedNames['find']> {
+    const entry = this.find(parentId, name);
+    if (entry && isDue(entry.deadline, performance.now())) this.due(entry.node.path);
+    return entry;
+  }
+
+  /** Programs have looked up so many due names, such as this one. */
+  due(path: string, count = 1): void {
+    this.#pager.missed(path, count);
   }
 
   lookedUp(entry: Entry, stamp: AskedAt): void {
-    if (!this.listed(entry, stamp)) return;
+    const lasts = this.listed(entry, stamp);
+    this.#options.namesFrom.lookedUp(entry.node.path, entry.node.id);
+    if (!lasts) return;
     this.askedCount++;
     if (!this.index.isFull) this.#pager.missed(entry.node.path);
   }
 
+  /** A lookup has found no file of that name. */
+  lacksFile(parent: Node, name: string, stamp: AskedAt): void {
+    this.#options.namesFrom.lookedUp(`${parent.path}/${name}`, undefined);
+    if (this.index.get(parent.id, name)?.node.isDirectory === false)
+      this.index.set(parent.id, name, undefined, stamp.changeCount);
+  }
+
   /** Whether its name leads to the node, and no peer has to be asked for that. */
   has(node: Node): boolean {
-    return this.find(node.parentId, nameOf(node))?.node.id === node.id;
+    return this.deadlineOf(node) !== undefined;
+  }
+
+  /** Undefined unless {@link has}. */
+  deadlineOf(node: Node): Deadline | undefined {
+    const entry = this.find(node.parentId, nameOf(node));
+    return entry?.node.id === node.id ? entry.deadline : undefined;
   }
 
   /** @returns whether it is a file whose name lasts */
@@ -70,8 +102,8 @@ export class LoadedNames {
     const { node, name } = entry;
     if (node.isDirectory) return false;
     const lasts = this.#lasts(entry, stamp);
-    if (!lasts || !this.#options.settings.write)
-      this.index.set(node.parentId, name, lasts ? node : undefined, stamp.changeCount);
+    if (!lasts) this.index.set(node.parentId, name, undefined, stamp.changeCount);
+    else if (!this.#options.settings.write) this.#put(entry, stamp);
     return lasts;
   }
 
@@ -82,14 +114,29 @@ export class LoadedNames {
   }
 
   #lasts(entry: Entry, stamp: AskedAt): boolean {
-    return this.#tree.validity.entryValidMs(entry, stamp) === Infinity;
+    const { validity } = this.#tree;
+    return (
+      validity.changelessMs(entry, stamp) === Infinity &&
+      validity.deadlineOf(entry, stamp).untilMs > performance.now()
+    );
   }
 
-  async #fetch(path: string, after: string): Promise<string | undefined> {
+  #put(entry: Entry, stamp: AskedAt): Deadline {
+    const { node, name } = entry;
+    const deadline = this.#tree.validity.deadlineOf(entry, stamp);
+    this.index.set(node.parentId, name, node, stamp.changeCount, deadline);
+    return deadline;
+  }
+
+  async #fetch(path: string, after: string): Promise<FetchedNames> {
     const { client, table, counters } = this.#options;
     const stamp = this.#tree.validity.stamp();
     counters.namePages++;
-    const { files: all, next } = await client.children({
+    const {
+      files: all,
+      next,
+      checked,
+    } = await client.children({
       path,
       after,
       limit: PAGE_COUNT,
@@ -116,18 +163,22 @@ export class LoadedNames {
     const found = files.flatMap((file) => {
       const parent = file.loaded && !file.path.endsWith('/') && parentOf(file.path);
       return parent
-        ? { entry: this.#tree.entries.ofFile(parent, file, true), above: added.splice(0) }
+        ? { entry: this.#tree.entries.ofFile(parent, file, checked), above: added.splice(0) }
         : [];
     });
     table.flush();
+    let deadline: Deadline | undefined;
     for (const { entry, above } of found) {
       if (!this.#lasts(entry, stamp)) continue;
-      this.index.set(entry.node.parentId, entry.name, entry.node, stamp.changeCount);
+      deadline = this.#put(entry, stamp);
       for (const node of above)
         if (this.#tree.validity.limitedMs(node, Infinity) === Infinity)
           this.index.set(node.parentId, nameOf(node), entry.node, stamp.changeCount);
     }
-    return next;
+    return {
+      next,
+      dueMs: deadline ? deadline.untilMs - deadline.marginMs : checked ? 0 : Infinity,
+    };
   }
 
   /** Undefined: a listing has shown a file of that name. */

@@ -20,6 +20,7 @@ import {
 } from '../kernel/protocol.ts';
 import type { Counters, FuseSettings } from '../settings.ts';
 import type { LoadedNames } from './loaded-names.ts';
+import { kernelMsOf } from './name-index.ts';
 import { nameOf, type Node, type NodeTable } from './node-table.ts';
 
 export interface NameOffersOptions {
@@ -106,8 +107,10 @@ export class NameOffers {
     for (let offset = readU64(body, 8); ; offset++) {
       const node = this.#offered[offset - FIRST_OFFSET];
       if (node?.parentId !== request.nodeId) break;
-      if (!names.has(node) || showing.hasOwn(node)) continue;
-      if (!response.add(nameOf(node), showing.attributesOf(node), offset + 1, Infinity)) break;
+      const deadline = names.deadlineOf(node);
+      if (!deadline || showing.hasOwn(node)) continue;
+      const validMs = kernelMsOf(deadline, performance.now());
+      if (!response.add(nameOf(node), showing.attributesOf(node), offset + 1, validMs)) break;
       this.#taken.push(node);
     }
     request.respond(response.bytes);

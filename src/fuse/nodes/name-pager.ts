@@ -2,7 +2,7 @@
  * Decides which pages of names are fetched: for programs that open files without a listing (`loaded-names.ts`), and
  * for walks through small directories (`walked-names.ts`).
  *
- * A *miss* is a name that a peer had to be asked for. Misses pay for pages, so a program that wants few names
+ * A *miss* is a name that a peer had to be asked for, or that is due. Misses pay for pages, so a program that wants few names
  * fetches few. No lookup waits for a page. Most pages go on where an earlier one ends, so that they do not overlap.
  * Some begin at a miss, which finds a reader in the middle of a large directory, and all do while the misses ascend.
  *
@@ -18,16 +18,25 @@ interface Span {
   readonly after: string;
   readonly end: string;
   readonly changeCount: number;
+  readonly dueMs: number;
 }
 
-/** Takes in the next files at any depth of a directory. @returns the last path, if there are more */
-export type FetchNames = (directory: string, after: string) => Promise<string | undefined>;
+export interface FetchedNames {
+  /** The last path, if there are more. */
+  readonly next: string | undefined;
+  /** From this time on, its names have to be renewed. Absent: never. */
+  readonly dueMs?: number;
+}
+
+/** Takes in the next files at any depth of a directory. */
+export type FetchNames = (directory: string, after: string) => Promise<FetchedNames>;
 
 export const PAGE_COUNT = 1000;
 /** Misses that pay for one page. */
 export const PRICE = 16;
 /** After a page has failed. */
 const FAILED_PRICE = 4096;
+const CREDIT_MAX = 64 * PRICE;
 const JUMP_INTERVAL = 4;
 const SPAN_MAX_COUNT = 16_384;
 
@@ -49,17 +58,17 @@ export class NamePager {
     this.#fetch = fetch;
   }
 
-  /** A peer was asked for the path. */
-  missed(path: string): void {
+  /** @param count of the misses that this one stands for */
+  missed(path: string, count = 1): void {
     const span = this.#spanWith(path);
-    if (span) {
+    if (span && performance.now() < span.dueMs) {
       if (!this.#changed.hasAfter(span.changeCount, path)) return;
       this.#spans = this.#spans.filter(
         (each) => each !== span && !this.#changed.hasAfter(each.changeCount, each.end),
       );
     }
     if (this.#misses.includes(path)) return;
-    this.#credit++;
+    this.#credit = Math.min(this.#credit + count, CREDIT_MAX);
     this.#note(path);
   }
 
@@ -108,14 +117,20 @@ export class NamePager {
     const earlier = this.#spans[this.#countBefore(miss) - 1]?.end ?? '';
     const onward = earlier.startsWith(`${directory}/`) ? earlier : `${directory}/`;
     const ascends = this.#misses.every((path, at, all) => compareUtf8(all[at - 1] ?? '', path) < 0);
-    const after = ++this.#pageCount % JUMP_INTERVAL === 0 || ascends ? miss : onward;
+    const due = this.#spanWith(miss)?.after;
+    const isJump = ++this.#pageCount % JUMP_INTERVAL === 0 || ascends;
+    const after = due?.startsWith(`${directory}/`) ? due : isJump ? miss : onward;
     const changeCount = this.#changed.count;
-    const end = (await this.#fetch(directory, after)) ?? `${directory}/\u{10ffff}`;
-    const span = { after, end, changeCount };
+    const { next: end = `${directory}/\u{10ffff}`, dueMs = Infinity } = await this.#fetch(
+      directory,
+      after,
+    );
+    const span = { after, end, changeCount, dueMs };
     if (this.#spans.length >= SPAN_MAX_COUNT) this.#spans = [];
     const first = this.#countBefore(after);
     const inside = this.#spans.slice(first, this.#countBefore(end));
-    this.#spans.splice(first, inside.filter((each) => covers(span, each.end)).length, span);
+    const isReplaced = (each: Span): boolean => each.after === after || covers(span, each.end);
+    this.#spans.splice(first, inside.filter(isReplaced).length, span);
     this.#misses = this.#misses.filter((path) => path !== after && !covers(span, path));
   }
 

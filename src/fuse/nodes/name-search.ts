@@ -13,24 +13,34 @@ const MISSING: readonly ErrorCode[] = ['ufs_not_found', 'not_found', 'invalid_ar
  * While the store is silent, cached files below a name prove that it is a directory.
  * @throws what peers and connections report
  */
-export function findName(client: NameClient, path: string, isWriter: boolean): Promise<Found> {
+export function findName(
+  client: NameClient,
+  path: string,
+  isWriter: boolean,
+  maxAgeMs?: number,
+): Promise<Found> {
   let timer: NodeJS.Timeout | undefined;
   return new Promise<Found>((resolve, reject) => {
     const askCaches = async (): Promise<void> => {
       if (await hasCachedBelow(client, path)) resolve('directory');
     };
     timer = setTimeout(() => void askCaches().catch(() => undefined), STORE_SILENCE_MS);
-    find(client, path, isWriter).then(resolve, reject);
+    find(client, path, isWriter, maxAgeMs).then(resolve, reject);
   }).finally(() => {
     clearTimeout(timer);
   });
 }
 
 /** A file comes first, so that its lookup needs no listing. */
-async function find(client: NameClient, path: string, isWriter: boolean): Promise<Found> {
+async function find(
+  client: NameClient,
+  path: string,
+  isWriter: boolean,
+  maxAgeMs?: number,
+): Promise<Found> {
   let failure: RingloadError | undefined;
   try {
-    return await client.lookUp(path, isWriter ? 'writer' : 'reader');
+    return await client.lookUp(path, isWriter ? 'writer' : 'reader', maxAgeMs);
   } catch (thrown) {
     // A token may not ask for a file above its paths, and the store may be away: both leave a directory.
     failure = toRingloadError(thrown);

@@ -78,13 +78,17 @@ export class Tree {
     if (isAlias(name)) return this.#search(parent, name, deadlineMs);
     const path = `${parent.path}/${name}`;
     return retried(deadlineMs, this.#options.logger, async () => {
-      const { client, table, settings } = this.#options;
+      const { client, table, settings, namesFrom } = this.#options;
       const stamp = this.validity.stamp();
-      let found = await findName(client, path, settings.write !== undefined);
+      const isWriter = settings.write !== undefined;
+      let found = await findName(client, path, isWriter, namesFrom.maxAgeMs);
+      if (typeof found === 'object' && found.checked && stamp.atMs < namesFrom.switchedMs)
+        found = await findName(client, path, isWriter, 0);
       // A listing has shown a file of that name.
       if (found === 'directory' && table.find(directoryFacts(parent.id, path, true, 0)))
         found = (await statOf(client, path)) ?? found;
       if (found !== 'directory') this.live.lost(path);
+      if (typeof found !== 'object') this.names.lacksFile(parent, name, stamp);
       if (!found) return undefined;
       if (found !== 'directory') {
         const isLoaded = found.source === 'catalog' && !this.validity.isBounded(path);
@@ -93,7 +97,7 @@ export class Tree {
       const entry =
         found === 'directory'
           ? this.entries.ofDirectory(parent, path, false)
-          : this.entries.ofFile(parent, found, found.source === 'catalog', found);
+          : this.entries.ofFile(parent, found, found.checked, found, found.source === 'catalog');
       table.flush();
       this.names.lookedUp(entry, stamp);
       this.live.shown(entry.node, stamp);

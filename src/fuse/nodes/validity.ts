@@ -3,10 +3,14 @@
  *
  * | an entry                                  | is valid                                 |
  * |-------------------------------------------|------------------------------------------|
- * | of a loaded file, or of a directory       | until a peer reports a change            |
+ * | of a snapshot's file, or of a directory   | until a peer reports a change            |
+ * | of another loaded file                    | the same, and until the peer's deadline  |
  * | of a file that was never loaded           | the same, and for `refreshMs` at most    |
  * | of a file with a bound on its freshness   | not at all: each use asks a peer         |
  * | of a directory in a live store            | not at all: see `live-directories.ts`    |
+ *
+ * The kernel loses such a name a quarter of the bound before its deadline. So a program's next use of the file is a
+ * lookup, which the index of names answers at once, and which has its page of names renewed (`loaded-names.ts`).
  *
  * The listing of a snapshot is valid until a peer reports a change. Any other is valid for `refreshMs` at most,
  * because nobody reports the files that are added to the store.
@@ -21,6 +25,8 @@ import { MINOR } from '../kernel/protocol.ts';
 import type { FuseSettings, KernelFacts } from '../settings.ts';
 import { type ChangedPaths, touchesAny } from './changed-paths.ts';
 import type { Entry } from './entries.ts';
+import { kernelMsOf, NO_DEADLINE, type Deadline } from './name-index.ts';
+import type { NamesFrom } from './names-from.ts';
 import { directoryFacts, nameOf, type Node, type NodeTable } from './node-table.ts';
 
 export interface ValidityOptions {
@@ -28,6 +34,7 @@ export interface ValidityOptions {
   readonly kernel: Pick<KernelFacts, 'minor'>;
   readonly table: NodeTable;
   readonly changed: ChangedPaths;
+  readonly namesFrom: NamesFrom;
   /** Whether changes are being heard of in time. */
   readonly isCurrent: () => boolean;
 }
@@ -83,9 +90,23 @@ export class Validity {
   }
 
   /** How much longer the kernel may use an entry. */
-  entryValidMs({ node, isLoaded }: Entry, stamp: AskedAt): number {
+  entryValidMs(entry: Entry, stamp: AskedAt): number {
+    const validMs = this.changelessMs(entry, stamp);
+    return Math.min(validMs, kernelMsOf(this.deadlineOf(entry, stamp), performance.now()));
+  }
+
+  /** The same without its deadline. */
+  changelessMs({ node, isLoaded }: Entry, stamp: AskedAt): number {
     const validMs = this.validMs(node.path, node.isDirectory ? 'directory' : isLoaded, stamp);
     return this.limitedMs(node, validMs);
+  }
+
+  deadlineOf({ node, checked, deadline = NO_DEADLINE }: Entry, { atMs }: AskedAt): Deadline {
+    if (!checked) return deadline;
+    const { namesFrom } = this.#options;
+    const { ageMs, leftMs } = checked;
+    const isOld = atMs - ageMs < namesFrom.switchedMs || namesFrom.isOvertaken(node, atMs);
+    return { untilMs: isOld ? 0 : atMs + leftMs, marginMs: (ageMs + leftMs) / 4 };
   }
 
   /** The part of a time for which the kernel may get the name of a node. */

@@ -22,7 +22,7 @@ import type { Counters } from '../settings.ts';
 import { type ChangedPaths, touchesAny } from './changed-paths.ts';
 import type { ListedFile } from './entries.ts';
 import type { AskedAt, Validity } from './validity.ts';
-import { countLeading, NamePager, PAGE_COUNT, PRICE } from './name-pager.ts';
+import { countLeading, NamePager, PAGE_COUNT, PRICE, type FetchedNames } from './name-pager.ts';
 
 export interface WalkedNamesOptions {
   readonly table: { readonly root: { readonly path: string } };
@@ -155,7 +155,7 @@ export class WalkedNames {
     );
   }
 
-  async #fetch(root: string, after: string): Promise<string | undefined> {
+  async #fetch(root: string, after: string): Promise<FetchedNames> {
     const { client, counters } = this.#options;
     const stamp = this.#validity.stamp();
     counters.namePages++;
@@ -167,7 +167,7 @@ export class WalkedNames {
     }
     const page = { ...listed, root, after, stamp, wasUsed: false };
     this.#pages.set(page, page);
-    return listed.next;
+    return { next: listed.next };
   }
 }
 

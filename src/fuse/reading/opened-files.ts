@@ -90,7 +90,7 @@ export class OpenedFiles {
     };
     if (file.sizeBytes > SMALL_FILE_MAX_BYTES) body.destroy();
     const bytes = body.destroyed ? undefined : await buffer(body);
-    const entry = tree.entries.ofFile(table.get(parentId), file, false);
+    const entry = tree.entries.ofFile(table.get(parentId), file);
     table.flush();
     if (bytes) this.#kept.set(entry.node.id, bytes);
     return entry;

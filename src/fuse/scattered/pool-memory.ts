@@ -72,6 +72,8 @@ export interface FromReadThread {
   readonly request?: Uint8Array;
   /** It has changed while the kernel got its name. */
   readonly changedPath?: string;
+  /** The last of so many due names as pay for a page. */
+  readonly duePath?: string;
 }
 
 export class Slips {

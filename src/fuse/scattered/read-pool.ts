@@ -11,6 +11,7 @@
  * ahead, and gives their READs back, as it does long ones. So sequential readers are served by
  * `../sequential/lending.ts`, which also works on two cores.
  */
+import { PRICE } from '../nodes/name-pager.ts';
 import { hashOfText } from '../../base/collections/change-marks.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
@@ -152,8 +153,9 @@ export class ReadPool {
     return this.#threads.close();
   }
 
-  #hear({ request, changedPath }: FromReadThread): void {
-    const { channel, changes } = this.#options;
+  #hear({ request, changedPath, duePath }: FromReadThread): void {
+    const { channel, changes, tree } = this.#options;
+    if (duePath !== undefined) tree.names.due(duePath, PRICE);
     if (changedPath !== undefined) changes.report(changedPath);
     if (request) {
       this.#votes.against++;

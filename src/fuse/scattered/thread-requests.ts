@@ -20,7 +20,8 @@ import { Responder } from '../kernel/responder.ts';
 import { system } from '../kernel/system.ts';
 import { mountLogger } from '../log.ts';
 import { ChangedPaths } from '../nodes/changed-paths.ts';
-import { NameIndex } from '../nodes/name-index.ts';
+import { isDue, kernelMsOf, NameIndex } from '../nodes/name-index.ts';
+import { PRICE } from '../nodes/name-pager.ts';
 import { readNode } from '../nodes/node-record.ts';
 import { type Node, nameOf, isSmallFile, isShortRead } from '../nodes/node-table.ts';
 import { PlaceCopier, KIND, HEAD, OUTCOME, COPY_LIMITS } from '../places/copier.ts';
@@ -66,6 +67,7 @@ export class ThreadRequests {
   readonly #nodes = new BoundedMap<number, Node>(256);
   /** The copies of this turn that have to wait for a disk. */
   readonly #cold: [slip: number, row: Float64Array][] = [];
+  #dueCount = 0;
   #access: Access | undefined;
   #polling: { close(): void } | undefined;
 
@@ -145,14 +147,17 @@ export class ThreadRequests {
   #lookUp(): boolean {
     const request = this.#request;
     const name = readName(request, IN_HEAD_BYTES);
+    const nowMs = this.#nowMs();
     // Bytes that are no text are read as that character.
-    if (name.includes('\ufffd') || this.#nowMs() > this.#term(TERM.untilMs)) return false;
-    const known = unlessFailed(() => this.#names.get(readU64(request, 16), name));
+    if (name.includes('\ufffd') || nowMs > this.#term(TERM.untilMs)) return false;
+    const known = unlessFailed(() => this.#names.get(readU64(request, 16), name, nowMs));
     if (!known) return false;
     this.#responder.respond(
       request.readBigUInt64LE(8),
-      entryResponse(known.node, this.#data.settings, Infinity),
+      entryResponse(known.node, this.#data.settings, kernelMsOf(known.deadline, nowMs)),
     );
+    if (isDue(known.deadline, nowMs) && ++this.#dueCount % PRICE === 0)
+      this.#tell({ duePath: known.path });
     if (this.#changed.hasAfter(known.changeCount, known.path))
       this.#tell({ changedPath: known.path });
     return true;

@@ -353,9 +353,7 @@ export class WrittenFolder implements Overlay {
     const { tree } = this.#parts;
     const ask = async () => {
       if (mayBeNew && (await this.#busy.lacks(parent, name))) return undefined;
-      return (
-        (mayBeNew && tree.names.find(parent.id, name)) || tree.lookup(parent, name, deadlineMs)
-      );
+      return (mayBeNew && tree.names.use(parent.id, name)) || tree.lookup(parent, name, deadlineMs);
     };
     return this.#drafts.find(pid, `${parent.path}/${name}`, ask);
   }

@@ -18,6 +18,7 @@ import { RingloadError } from '../../base/errors.ts';
 import type { ByteRange, RangeSpec } from '../../base/http/byte-range.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import type { OpenedVersion } from '../../base/http/opened-version.ts';
+import type { Checked } from '../../base/model/checked.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
@@ -51,6 +52,8 @@ export interface FileRequest {
   /** The client wants this version, even if it was replaced. @throws invalid_argument */
   readonly opened?: OpenedVersion | undefined;
   readonly lookupBy?: LookupBy | undefined;
+  /** Of such a lookup, as `Wanted` has it. */
+  readonly maxAgeMs?: number | undefined;
   /** No client gets the response, so the record needs no word of its store. */
   readonly isTrial?: boolean;
   /** Only the record is needed. */
@@ -189,7 +192,9 @@ export interface LevelRequest extends BrowseRequest, OfPrincipal {
 export type Layout = Pick<FileRecord, 'segmentSizeBytes' | 'segmented' | 'replicaCount' | 'on'>;
 
 /** A loaded file has these fields of its record. */
-export type ShownObject = BrowsedObject & Partial<Layout> & Pick<FileRecord, 'loadedBy'>;
+export type ShownObject = BrowsedObject &
+  Partial<Layout> &
+  Pick<FileRecord, 'loadedBy'> & { readonly checked?: Checked };
 
 /** What a client has to know of a page of names. */
 export interface Caveats {
@@ -244,15 +249,11 @@ export function versionGone(
 }
 
 /** A range that begins inside a file is not the first request of its client. */
-export function wantedBy({
-  isHead,
-  range,
-  isBareRange,
-  lookupBy: by,
-  opened,
-}: FileRequest): Wanted {
+export function wantedBy(request: FileRequest): Wanted {
+  const { isHead, range, isBareRange, lookupBy: by, opened } = request;
+  if (by) return { by, maxAgeMs: request.maxAgeMs };
   const isFirstRange = isBareRange === true && !(range?.kind === 'from' && range.first > 0);
-  return { by, opened: opened?.version, opens: isHead ? by === undefined : isFirstRange };
+  return { opened: opened?.version, opens: isHead || isFirstRange };
 }
 
 /** Whether a read that has failed before its first byte looks the file up again. */

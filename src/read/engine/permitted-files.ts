@@ -30,6 +30,7 @@ import type {
 } from './door.ts';
 import type { MarkedFile } from './records/file-finder.ts';
 import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
+import { checkedOfAll, type Checked } from '../../base/model/checked.ts';
 import { withMarkerAttributes } from './records/markers.ts';
 import { caveatsOf, parsedLevel, type Caveats } from './door.ts';
 
@@ -52,6 +53,8 @@ interface ChildFile extends Pick<UfsObject, 'path' | 'sizeBytes' | 'mtimeMs' | '
 export interface ChildrenPage extends Caveats {
   readonly directories: readonly string[];
   readonly files: readonly ChildFile[];
+  /** Of its loaded files. Absent: they hold until a peer reports a change. */
+  readonly checked?: Checked;
   /** The page has that object, so the directory exists even if it is empty. */
   readonly hasMarker?: true;
   /** Only of a recursive listing: the time of that object, or of the directory in a file system. */
@@ -173,11 +176,13 @@ export class PermittedNames {
       page.walkRoot !== undefined && isShownWhole
         ? partsOf(this.principal, page.walkRoot).find((part) => isAtOrBelow(part, path))
         : undefined;
+    const checked = checkedOfAll(page.objects.map((object) => object.checked));
     return {
       directories: page.groups.map((group) => group.slice(0, -1)),
       files: page.objects
         .filter((object) => (withMarker || object.path !== prefix) && !isOwnFile(object.path))
         .map(childOf),
+      ...(checked && { checked }),
       ...(marker && { hasMarker: true }),
       ...(mtimeMs !== undefined && { mtimeMs }),
       ...(page.gaps && { gaps: page.gaps }),

@@ -6,7 +6,7 @@ import type { FoundRecord } from '../../cache/index/shared-records.ts';
 import type { PieceFlow } from '../../load/fill/pieces.ts';
 import type { LocalPart, PlannedBody, RemotePart } from '../read-plan.ts';
 import { UNTESTED_FIELD } from '../../base/http/untested.ts';
-import type { StoreStates } from '../../cache/evidence/store-states.ts';
+import type { StoreStates, TestedFile } from '../../cache/evidence/store-states.ts';
 import { wantedBy, type FileRequest, type FileResponse } from './door.ts';
 import { shareFor } from './records/wanted.ts';
 import { staysWithin } from '../rights/link-rights.ts';
@@ -31,7 +31,7 @@ export interface ServedFile<Record extends FileRecord = FileRecord> extends Part
   readonly record: Record;
 }
 
-export type Tests = Pick<StoreStates, 'confirmedMs' | 'untestedMs'>;
+export type Tests = Pick<StoreStates, 'confirmedMs' | 'untestedMs' | 'checkedOf' | 'bounds'>;
 
 /**
  * Each record that a thread finds by itself passes here.
@@ -47,11 +47,23 @@ export function responseOf(
   if (!staysWithin(request.principal, record)) throw new Error('the links have to be resolved');
   const wanted = wantedBy(request);
   const isExempt = wanted.opened === record.version || request.isTrial === true;
-  const isConfirmed = isExempt || states.confirmedMs(record, shareFor(record, wanted)) > 0;
+  const isConfirmed =
+    isExempt || states.confirmedMs(record, shareFor(record, wanted, states.bounds)) > 0;
   if (!isConfirmed && states.untestedMs(record) === 0)
     throw new Error('the store has to confirm the record');
-  const response = request.respond(record, file.lines ?? '');
+  const response = request.respond(
+    wanted.by ? withChecked(record, states) : record,
+    file.lines ?? '',
+  );
   return isConfirmed ? response : asUntested(response);
+}
+
+export function withChecked<File extends TestedFile>(
+  file: File,
+  states: Pick<Tests, 'checkedOf'>,
+): File {
+  const checked = states.checkedOf(file);
+  return checked ? Object.assign({}, file, { checked }) : file;
 }
 
 export function asUntested(response: FileResponse): FileResponse {

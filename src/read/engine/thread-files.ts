@@ -53,6 +53,7 @@ import {
   asUntested,
   FileBody,
   responseOf,
+  withChecked,
   withinOf,
   type BodySources,
   type ServedFile,
@@ -180,7 +181,7 @@ export class ThreadFiles {
     attempts: Attempts,
     failure: RingloadError | undefined,
   ): Promise<StreamedPlan> {
-    const { main, ranges, waits } = this.#options;
+    const { main, ranges, waits, states } = this.#options;
     const { path } = request;
     if (failure) waits.fail(path, withoutInternals(failure));
     if (failure) return plannedHead(door.refuse(withoutInternals(failure)));
@@ -197,9 +198,12 @@ export class ThreadFiles {
             attributesAtStore: () => Promise.resolve(atStore.attributes),
           }
         : main;
-      const isUntested = !request.opened && this.#options.states.confirmedMs(found) === 0;
-      const made = await door.respondFound(found, store);
-      const response = isUntested && !found.isLive ? asUntested(made) : made;
+      const isUntested = !request.opened && states.confirmedMs(found) === 0;
+      const made = await door.respondFound(
+        request.lookupBy ? withChecked(found, states) : found,
+        store,
+      );
+      const response = isUntested ? asUntested(made) : made;
       const { range } = response;
       if (!range || range.length === 0) return plannedHead(response);
       if (bytes) {

@@ -44,7 +44,7 @@ export const LISTER_STAND_INS = {
   stat: <T>(_path: string, statHere: () => T): T => statHere(),
   onUnanswered: ignore,
   onMixed: ignore,
-  pages: { fetch: async () => undefined },
+  pages: { fetch: async () => undefined, renew: async () => undefined },
   differences: {
     follows: () => false,
     horizonAt: () => 0,

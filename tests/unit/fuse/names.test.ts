@@ -17,7 +17,7 @@ async function costOf(count: number, read: readonly number[], changeAt = -1) {
     const first = after.endsWith('/') ? 0 : Number(after.slice(-7)) + 1;
     cost.pages++;
     known.fill(1, first, first + 1000);
-    return Promise.resolve(first + 1000 < count ? pathOf(first + 999) : undefined);
+    return Promise.resolve({ next: first + 1000 < count ? pathOf(first + 999) : undefined });
   });
   for (const [step, at] of read.entries()) {
     if (step === changeAt) {

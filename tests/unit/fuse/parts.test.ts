@@ -9,6 +9,7 @@ import type { PeerId } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { BatchBody } from '../../../src/client/batch-body.ts';
 import { directoryFacts, type NodeFacts, NodeTable } from '../../../src/fuse/nodes/node-table.ts';
+import { NamesFrom } from '../../../src/fuse/nodes/names-from.ts';
 import { Tree, type TreeOptions } from '../../../src/fuse/nodes/tree.ts';
 import { ON_SELECTED } from '../../../src/client/peer-choice.ts';
 import { Peers } from '../../../src/client/peers.ts';
@@ -189,6 +190,7 @@ async function treeOf(t: ExecutionContext, refreshMs: number, children: () => Pr
     settings: { refreshMs, timeoutMs: 1000 },
     kernel: { minor: 40 },
     changed: new ChangedPaths(),
+    namesFrom: new NamesFrom(),
     isCurrent: () => true,
     table,
     client: { children } as unknown as TreeOptions['client'],

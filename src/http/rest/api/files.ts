@@ -1,6 +1,7 @@
 /** Routes for files: metadata, bytes, listings, placement. */
 import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
+import { releaseOfAgent } from '../../../base/http/client-version.ts';
 import { parseRange } from '../../../base/http/byte-range.ts';
 import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 import { parseBatchRequest, batchRequest } from '../../../contract/batch-request.ts';
@@ -177,8 +178,9 @@ export const FILE_ROUTES = [
       if (ctx.method === 'HEAD') ctx.type = LINES_TYPE;
       else {
         requirePart(caller, path);
+        const release = releaseOfAgent(ctx.get('user-agent'));
         const begin = (gone: AbortSignal) =>
-          changesFor(caller, services.changes.follow(path, gone), ctx.state.hasOtherPaths);
+          changesFor(caller, services.changes.follow(path, gone, release), ctx.state.hasOtherPaths);
         await streamLines(ctx, deps, begin, deps.requestLimits.watches);
       }
     },

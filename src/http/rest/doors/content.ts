@@ -85,7 +85,7 @@ export function prefersMinimal(headers: ContentRequest['headers']): boolean {
 
 /** The metadata of a file without its optional fields. */
 export function minimalStat(
-  record: FileRecord & Pick<FileStat, 'isLive'>,
+  record: FileRecord & Pick<FileStat, 'isLive' | 'checked'>,
   source: FileStat['source'],
 ): FileStat {
   const { path, sizeBytes, version, mtimeMs, segmentSizeBytes, segmented } = record;
@@ -99,5 +99,6 @@ export function minimalStat(
     ...copiesOf(record),
     source,
     ...(record.isLive && { isLive: true }),
+    ...(record.checked && { checked: record.checked }),
   };
 }

@@ -15,7 +15,7 @@ import type {
   FoundResponder,
   StoreFacts,
 } from '../../../read/engine/door.ts';
-import { type LookupBy, lookupByIn } from '../../../base/http/lookup-by.ts';
+import { type LookupBy, lookupByIn, maxAgeMsIn } from '../../../base/http/lookup-by.ts';
 import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
@@ -99,6 +99,10 @@ export class RestFileRequest implements FileRequest, FoundResponder {
 
   get lookupBy(): LookupBy | undefined {
     return this.#isStat ? lookupByIn(this.#asker.headers.get('prefer')) : undefined;
+  }
+
+  get maxAgeMs(): number | undefined {
+    return maxAgeMsIn(this.#asker.headers.get('prefer'));
   }
 
   get opened(): OpenedVersion | undefined {

@@ -185,6 +185,7 @@ function openChangeFeed({ wiring, order, rules, jobs: { deadVersions } }: Contex
   const { local, cluster, closer } = wiring;
   const changes = new ChangeFeed({
     patienceMs: local.timers.sourceMinMs,
+    bounds: local.shared.states.bounds,
     state: cluster.state,
     book: () => rules.book,
     currency: order.currency,

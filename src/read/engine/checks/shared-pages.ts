@@ -34,9 +34,14 @@ export class SharedPages {
     return this.#once(path, share, false);
   }
 
+  /** The same for a page of at most half the bound, which may have to be listed. */
+  renew(path: string): Promise<void> {
+    return this.#once(path, 1 / 2, true);
+  }
+
   /** Renews the pages of the files that were served with an old word of their store. */
   renewDue(): void {
-    for (const path of this.#options.states.due.take()) void this.#once(path, 1 / 2, true);
+    for (const path of this.#options.states.due.take()) void this.renew(path);
   }
 
   #once(path: string, share: number, isRenewal: boolean): Promise<void> {

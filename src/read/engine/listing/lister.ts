@@ -17,6 +17,8 @@ import type { ListRecords } from './page-records.ts';
 import { ServedLevels, type ServedLevelsOptions } from './served-levels.ts';
 import { Walks, type WalksOptions } from './walks.ts';
 import { isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
+import type { SharedPages } from '../checks/shared-pages.ts';
+import { withChecked } from '../served-file.ts';
 import { AbsentNames } from './absent-names.ts';
 import { directoryError } from '../records/store-lookups.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
@@ -40,6 +42,7 @@ interface ListerOptions
     ServedLevelsOptions,
     Omit<WalksOptions, 'browse' | 'loaded' | 'differences' | 'states'> {
   readonly reach: StoreReach;
+  readonly pages: Pick<SharedPages, 'renew'>;
   readonly rules: KnowsLive;
   /** As `FileFinder` has it. */
   readonly hasRecentLookups: () => boolean;
@@ -76,7 +79,8 @@ export class Lister {
     const store = stores.storeOf(mount);
     const ask = async (): Promise<NameLevel | string> =>
       inThread(mount, request) ?? browseStore(store, request);
-    if (isLoadedOnly) return this.#limit.run(() => this.#served.loadedOnly(request), by);
+    if (isLoadedOnly)
+      return this.#confirmed(await this.#limit.run(() => this.#served.loadedOnly(request), by));
     if (needsStore) return this.#limit.run(ask, by);
     const live = rules.live.among(request.prefix);
     // A listing of one level shows no file of a store further down.
@@ -103,11 +107,35 @@ export class Lister {
         typeof page !== 'string' &&
         (page.isCached ?? (page.objects.length === 0 && !isTouchedByLoad(loaded(), directory)));
       const mayHaveLoaded = !isFinal && (await this.#served.mayHaveLoaded(directory));
-      if (isFinal || (!mayHaveLoaded && !this.#options.hasRecentLookups())) return page;
+      if (isFinal) return this.#withChecks(page);
+      if (!mayHaveLoaded && !this.#options.hasRecentLookups()) return page;
       const level = parsedLevel(page);
       states.notePage(statePageOf(level.objects), asked.askedMs, 'shown', directory);
-      return mayHaveLoaded ? this.#served.of(level, { ...request, mount, ...asked }) : page;
+      if (!mayHaveLoaded) return page;
+      return this.#withChecks(await this.#served.of(level, { ...request, mount, ...asked }));
     }, by);
+  }
+
+  #withChecks(page: NameLevel): NameLevel {
+    const { states } = this.#options;
+    return {
+      ...page,
+      objects: page.objects.map((it) => (it.loadedBy ? withChecked(it, states) : it)),
+    };
+  }
+
+  /** A mount takes these names without a lookup. None of its programs waits for them, so they may wait for the store. */
+  async #confirmed(page: NameLevel): Promise<NameLevel> {
+    const { states, pages, reach } = this.#options;
+    // They span two pages of the store, unless the store has many others between them.
+    const [first, last] = [page.objects[0], page.objects.at(-1)];
+    for (const object of [first, last])
+      if (object && states.confirmedMs(object, 1 / 2) === 0)
+        await reach.untilOut(object.path, pages.renew(object.path));
+    const { objects } = this.#withChecks(page);
+    const confirmed = objects.filter(({ checked }) => checked?.leftMs !== 0);
+    // A page that is of no use says so by its time, and is asked for again.
+    return { ...page, objects: confirmed.length > 0 ? confirmed : objects };
   }
 
   readonly recordsAsRead: ListRecords = (request, leftOut) =>

@@ -19,6 +19,7 @@ import { comparePaths, isAtOrBelow } from '../../../stores/path.ts';
 import type { ObjectPart, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import type { Differences } from '../checks/differences.ts';
 import { RecordTest, type RecordTestOptions } from '../checks/record-test.ts';
+import type { SharedPages } from '../checks/shared-pages.ts';
 import { shareFor, type Wanted } from './wanted.ts';
 import { HeadCache } from './head-cache.ts';
 import type { ReadThroughRecords, VersionRequest } from './read-through.ts';
@@ -78,7 +79,7 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly partOf: (path: string) => number | undefined;
   /** Is told to forget files that are not to be served with their records any more. */
   readonly shared: SharedRecords;
-  readonly pages: RecordTestOptions['pages'];
+  readonly pages: Pick<SharedPages, 'fetch' | 'renew'>;
   readonly differences: RecordTestOptions['differences'] &
     Pick<Differences, 'horizonAt' | 'inPage'>;
 }
@@ -215,7 +216,10 @@ export abstract class FileFinder {
     const object =
       wanted.opened === record.version
         ? undefined
-        : await this.#test.objectInPlaceOf(record, shareFor(record, wanted));
+        : await this.#test.objectInPlaceOf(
+            record,
+            shareFor(record, wanted, this.#options.shared.states.bounds),
+          );
     const found = object
       ? this.store.confirmed(object, record)
       : { ...record, source: 'catalog' as const };
