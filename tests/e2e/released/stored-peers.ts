@@ -534,25 +534,20 @@ async function loadsAt({ api }: Peer): Promise<unknown> {
  * Each peer has exactly the segments of the listed files, so what was freed or replaced while it was away is gone.
  *
  * The files without a record are freed first. Among them are the deleted ones, whose bytes a peer may keep until it
- * needs the room: it drops them at once only if it hears of the delete, and not if its start finds that in its state.
+ * needs the room. It drops them earlier only if it hears of the delete after its start has ended.
  */
 async function expectNoOtherSegments(peers: readonly Peer[]): Promise<void> {
-  const untilExact = (those: readonly Peer[]): Promise<unknown> => {
-    let counts: number[] = [];
-    const isExact = async (): Promise<boolean> => {
-      const cached = await cachedAt(peers[0]!);
-      counts = await Promise.all(those.map((peer) => unlistedCountAt(peer, cached)));
-      return counts.every((count) => count === 0);
-    };
-    const context = (): string => `further segments: ${counts.join()}`;
-    return waitFor(isExact, { what: 'only listed segments', deadlineMs: DEADLINE_MS, context });
+  const deleted = ['noted', 'unordered', 'unsent'].map((name) => `mounted/${name}/goes`);
+  for (const key of ['immutable', 'written', ...deleted])
+    await free(peers[0]!, `${ROOT}/${key}`, true);
+  let counts: number[] = [];
+  const isExact = async (): Promise<boolean> => {
+    const cached = await cachedAt(peers[0]!);
+    counts = await Promise.all(peers.map((peer) => unlistedCountAt(peer, cached)));
+    return counts.every((count) => count === 0);
   };
-  const withoutRecords = ['immutable', 'written', 'mounted/noted/goes', 'mounted/unordered/goes'];
-  for (const key of withoutRecords) await free(peers[0]!, `${ROOT}/${key}`, true);
-  // The last peer has missed this delete. From 0.4.0 on, whose data has a guest, it hears of it from the log.
-  if (existsSync(GUEST_DATA)) await untilExact(peers.slice(-1));
-  await free(peers[0]!, `${MOUNTED}/unsent/goes`);
-  await untilExact(peers);
+  const context = (): string => `further segments: ${counts.join()}`;
+  await waitFor(isExact, { what: 'only listed segments', deadlineMs: DEADLINE_MS, context });
 }
 
 async function lastReadAt({ api }: Peer): Promise<number | undefined> {
