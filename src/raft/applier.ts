@@ -109,7 +109,9 @@ export class Applier {
       );
     } else if (typeof entry.data === 'string') {
       const { id, command } = openEnvelope(entry.data);
-      const result = this.#options.stateMachine.apply(command, logIndex(entry.index));
+      const { stateMachine } = this.#options;
+      const result = stateMachine.apply(command, logIndex(entry.index));
+      if (stateMachine.isMilestone?.(command)) this.#isSnapshotDue = true;
       this.#options.onResult(id, result);
     }
   }

@@ -16,6 +16,8 @@ export interface StateMachine {
   apply(command: string, index: LogIndex): unknown;
   /** Whether a member that has applied the command must have it again after a crash, also without a leader. */
   isLasting?(command: string): boolean;
+  /** Whether the log is compacted as soon as the command is applied, so that no later start replays what came before. */
+  isMilestone?(command: string): boolean;
   /** The whole state, for a snapshot. */
   serialize(): string;
   /** Replaces the whole state by that after the log entry `index`. */

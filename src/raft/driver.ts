@@ -190,12 +190,25 @@ export class RaftDriver implements Consensus {
 
   async #stop(): Promise<void> {
     const { clock, storage } = this.#options;
-    if (this.#isRunning()) this.#end();
+    const isClean = this.#isRunning();
+    if (isClean) this.#end();
     const inTime = new AbortController();
     const timeout = sleep(clock, this.#tuning.stopTimeoutMs, inTime.signal).catch(() => undefined);
-    await Promise.race([this.#loop, timeout]);
+    const hasEnded = await Promise.race([Promise.resolve(this.#loop).then(() => true), timeout]);
+    if (isClean && hasEnded) await Promise.race([this.#compactAtStop(), timeout]);
     await Promise.race([storage.close(), timeout]);
     inTime.abort();
+  }
+
+  /**
+   * The next start may be of another release, which then reads the state and need not replay the commands of this
+   * one. Never rejects, because the log is complete without it.
+   */
+  async #compactAtStop(): Promise<void> {
+    if (this.#applier.index <= this.#tail.snapshot.index) return;
+    await this.#compact().catch((error: unknown) => {
+      this.#options.logger.warn('the raft log is not compacted', { error: String(error) });
+    });
   }
 
   /** Starts the loop unless it is running. The loop ends when the library has no more work. */

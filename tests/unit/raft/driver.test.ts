@@ -275,6 +275,33 @@ test('driver: a restart restores the snapshot and applies what was committed beh
   await cluster.stop();
 });
 
+/** The commands in the snapshot at the start of the stored log. */
+async function compactedIn(cluster: LocalCluster): Promise<unknown> {
+  const image = await cluster.storages.get(FIRST)!.load();
+  return JSON.parse(image!.snapshot.data);
+}
+
+test('driver: the log is compacted at a milestone, and at a clean stop', async (t) => {
+  const cluster = new LocalCluster();
+  const { consensus, machine } = await cluster.add(FIRST, { start: ALONE });
+  Object.assign(machine, { isMilestone: (command: string) => command === 'switch' });
+  for (const command of ['a', 'switch', 'b']) await consensus.propose(command, 5_000);
+  t.deepEqual(await compactedIn(cluster), ['a', 'switch']);
+  await cluster.remove(FIRST);
+  t.deepEqual(await compactedIn(cluster), ['a', 'switch', 'b']);
+});
+
+test('driver: a member that has failed leaves its log as it is', async (t) => {
+  const cluster = new LocalCluster();
+  const storage = new GatedStorage();
+  const { consensus } = await cluster.add(FIRST, { start: ALONE, storage });
+  await consensus.propose('a', 5_000);
+  storage.failure = new Error('the disk is broken');
+  await t.throwsAsync(consensus.propose('b', 5_000));
+  await cluster.remove(FIRST);
+  t.deepEqual(await compactedIn(cluster), []);
+});
+
 test('driver: a member that lags behind the log is sent a snapshot', async (t) => {
   const cluster = await LocalCluster.of(3, { snapshotEveryEntries: 5, keepTailEntries: 0 });
   const leader = await cluster.leader();

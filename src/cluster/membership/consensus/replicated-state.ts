@@ -64,6 +64,11 @@ export class ReplicatedState implements StateMachine {
     return text.includes('"step":');
   }
 
+  /** After a switch of the cluster format, a stored log needs only the rules of the new one. */
+  isMilestone(text: string): boolean {
+    return text.includes('"kind":"cluster.useFormat"');
+  }
+
   serialize(): string {
     return serializeState(this.#state);
   }

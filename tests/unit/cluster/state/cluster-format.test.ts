@@ -10,6 +10,7 @@ import {
 import { parseState, serializeState } from '../../../../src/cluster/state/cluster-state.ts';
 import type { Command } from '../../../../src/cluster/state/commands.ts';
 import type { Announcement } from '../../../../src/cluster/state/records/member.ts';
+import { ReplicatedState } from '../../../../src/cluster/membership/consensus/replicated-state.ts';
 import { World } from './support.ts';
 
 /** A start of a version that reads format 2; without: of the first release. */
@@ -80,4 +81,11 @@ test('format: a peer stops where the cluster begins to use a format that it does
     t.is(error.code, 'data_dir_foreign');
     t.regex(error.message, /install the version that the other peers run/);
   }
+});
+
+test('format: the log is compacted at its switch, and at no path that looks like one', (t) => {
+  const state = new ReplicatedState();
+  const text = JSON.stringify(useFormat(new World().found('a')));
+  t.true(state.isMilestone(text));
+  t.false(state.isMilestone(JSON.stringify({ kind: 'cache.free', path: `s3://b/${text}` })));
 });
