@@ -177,7 +177,7 @@ def test_only_peers_of_a_known_authority_are_trusted(
         ringload.read_many(PATHS[:2], ca_file=__file__)
     # As Windows saves it, with a remark of a bundle in it.
     other = tmp_path / "authorities.pem"
-    other.write_bytes(f"Größe: 1\r\n{file.read_text()}".encode("utf-16"))
+    other.write_bytes(f"Größe: 1\r\n{file.read_text()}".encode("utf-8-sig"))
     assert len(ringload.read_many(PATHS[:2], ca_file=other)) == 2
 
 

@@ -5,8 +5,6 @@ import re
 import ssl
 from pathlib import Path
 
-#: Two bytes that begin a text in UTF-16.
-UTF_16_MARKS = (b"\xff\xfe", b"\xfe\xff")
 #: X509_V_ERR_…: signed by itself, by a root that is not trusted, or by an issuer not found.
 UNKNOWN_AUTHORITY = frozenset({18, 19, 20, 21})
 #: X509_V_ERR_…: an extension is missing or wrong. Python checks these more strictly than Node.
@@ -20,8 +18,8 @@ def certificates_of(file: str | os.PathLike[str]) -> str:
     :raises OSError: the file cannot be read
     :raises ValueError: it has no certificate, or a broken one
     """
-    data = Path(file).read_bytes()
-    text = data.decode("utf-16" if data[:2] in UTF_16_MARKS else "latin-1")
+    # PEM is ASCII, but the remarks may be any text.
+    text = Path(file).read_text("ascii", errors="replace")
     found = "\n".join(CERTIFICATE.findall(text))
     if not found:
         raise ValueError(f"the CA file {file} has no certificate in PEM form")

@@ -1,10 +1,8 @@
 /** Text as people and systems save it: UTF-8, or UTF-16. */
 
-/** The encoding that the first two bytes tell: a byte order mark, or a Latin character of UTF-16. */
+/** The encoding that the first two bytes tell. UTF-16 needs a byte order mark. */
 export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (first === 0xff && second === 0xfe) return 'utf-16le';
-  if (first !== 0 && second === 0) return 'utf-16le';
-  if (first === 0 && second !== 0 && second !== undefined) return 'utf-16be';
   return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 }
 

@@ -11,7 +11,7 @@ test('setup file: encodings, line ends and other spellings give the same content
   const forms = [
     `\ufeff${TEXT}`,
     Buffer.from(`\ufeff${TEXT}`, 'utf16le'),
-    Buffer.from(TEXT, 'utf16le').swap16(),
+    Buffer.from(`\ufeff${TEXT}`, 'utf16le').swap16(),
     TEXT.replaceAll('\n', '\r\n'),
     TEXT.replaceAll('\n', '\r'),
     TEXT.replaceAll('\n', ' \t\n'),

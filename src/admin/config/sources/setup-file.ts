@@ -76,7 +76,7 @@ export class SetupFile {
       const [before = ''] = textOf(bytes).split('\ufffd');
       throw this.#refused(
         before.split('\n').length,
-        'it is neither UTF-8 nor UTF-16: save the file as UTF-8',
+        'it is neither UTF-8 nor UTF-16 with a byte order mark: save the file as UTF-8',
       );
     }
   }

@@ -1,7 +1,7 @@
 /**
  * Reads a lock file (`lock-file.ts`) in bounded memory, and refuses it at the first line that is wrong.
  *
- * It takes what editors, shells and git make of a text: UTF-16, a byte order mark, any line ends, and empty lines.
+ * It takes what editors, shells and git make of a text: UTF-8 or UTF-16 with a byte order mark, any line ends, and empty lines.
  * A refusal repeats no more of a line than a name, because others may see the failure of a job.
  */
 import { invalidArgument, toRingloadError, type RingloadError } from '../../../base/errors.ts';

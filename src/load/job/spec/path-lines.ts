@@ -1,7 +1,7 @@
 /**
  * Reads a list of paths, one per line, in the forms in which people and programs save such lists:
  *
- * - UTF-8 or UTF-16; lines end with LF, CRLF or CR;
+ * - UTF-8, or UTF-16 with a byte order mark; lines end with LF, CRLF or CR;
  * - blank lines, lines that begin with `#` and the fences of Markdown are ignored. But a row whose path
  *   is in a later column may begin with `#`;
  * - what stands above the first path is a title or a header, unless it looks like a mistyped path;

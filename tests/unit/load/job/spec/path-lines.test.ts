@@ -54,8 +54,7 @@ for (const [name, form] of Object.entries(FORMS)) {
     for (const end of ['\n', '\r\n', '\r']) {
       const saved = text.replaceAll('\n', end);
       t.deepEqual(read(Buffer.from(saved), 1), read(Buffer.from(text)));
-      t.deepEqual(read(Buffer.from(saved, 'utf16le'), 3), read(Buffer.from(text)));
-      t.deepEqual(read(Buffer.from(saved, 'utf16le').swap16()), read(Buffer.from(text)));
+      t.deepEqual(read(Buffer.from(`\ufeff${saved}`, 'utf16le').swap16()), read(Buffer.from(text)));
       t.deepEqual(read(Buffer.from(`\ufeff${saved}`, 'utf16le'), 3), read(Buffer.from(text)));
     }
   });
@@ -101,6 +100,9 @@ test('path lines: what was meant as a path is passed on, to be refused', (t) => 
   t.is(pathsIn(`name\n${'a.jpg\n'.repeat(500)}s3://b/c`).length, 501);
 });
 
-test('path lines: UTF-16 that its first character does not show is refused by name', (t) => {
+test('path lines: UTF-16 without a byte order mark is refused by name', (t) => {
+  const saved = Buffer.from('s3://b/a\ns3://b/c\n', 'utf16le');
+  for (const bytes of [saved, Buffer.from(saved).swap16()])
+    t.throws(() => read(bytes), { message: /line 1: .*UTF-16 without a byte order mark/ });
   t.throws(() => read(Buffer.from('路径\ns3://b/a', 'utf16le')), { message: /line 2: .*UTF-16/ });
 });
