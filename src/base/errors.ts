@@ -210,14 +210,6 @@ export const HUNG = 'EHUNG';
 
 /** The refusal of a command whose cluster format these peers do not read. */
 export function tooOld(peers: string, format: number): RingloadError {
-  const message = `${TOO_OLD_TEXT} ${peers}`;
+  const message = `this needs a newer version of Ringload on ${peers}`;
   return new RingloadError('conflict', message, { details: { format } });
-}
-
-const TOO_OLD_TEXT = 'this needs a newer version of Ringload on';
-
-/** For a client, which gets no details of {@link tooOld}. */
-export function isTooOld(thrown: unknown): boolean {
-  const { code, message } = toRingloadError(thrown);
-  return code === 'conflict' && message.startsWith(TOO_OLD_TEXT);
 }

@@ -124,7 +124,7 @@ export const JOINT_END = '\0';
 /** The space of files that were read through (`src/read/engine/records/read-through.ts`). */
 export const READ_THROUGH_SPACE = '#';
 
-/** Only 0.8.0 stores records in this space (`src/compat/old-witnesses.ts`). */
+/** Only releases up to 0.8.0 have stored records in this space (`src/compat/old-witnesses.ts`). */
 export const WITNESS_SPACE = '$';
 
 /** The spaces of no snapshot. Their records end with a free, and repair copies no segments for them. */

@@ -99,8 +99,3 @@ export async function readReport<Name extends keyof Routes>(
   const message = `${addressOf(origin)} ended its answer without a report`;
   throw new RingloadError('peer_unreachable', message);
 }
-
-/** Whether the peer lacks the route, as one of the previous release may. */
-export function isUnknownRoute(thrown: unknown): boolean {
-  return thrown instanceof Error && thrown.message.includes('there is no route for ');
-}

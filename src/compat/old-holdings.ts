@@ -1,6 +1,7 @@
 /**
- * All that changes a holding (`holding-record.ts`). Peers of 0.8.0 rely on them, and they count in the size of a record,
- * which decides what `apply` merges. So they change exactly as in 0.8.0, until cluster format 12 strips them.
+ * All that changes a holding (`holding-record.ts`). Holdings count in the size of a record, which decides what `apply`
+ * merges. Peers replay a stored log from different snapshots, and have to come to the same loaded paths. So holdings
+ * change exactly as in 0.8.0, until cluster format 12 strips them.
  */
 import type { PeerId } from '../base/ids.ts';
 import type { LoadNotes } from '../cluster/state/apply/apply-loaded.ts';

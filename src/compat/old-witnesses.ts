@@ -1,24 +1,15 @@
 /**
- * In 0.8.0 a second member, the *witness*, remembers each record that has one copy. This release answers the calls
- * of such peers with "unknown". It deletes the records that it has as a witness once no peer can go back to 0.8.0.
+ * Up to 0.8.0 a second member, the *witness*, remembered each record that had one copy. This deletes those records
+ * from the catalogue, once the cluster uses a format that 0.8.0 does not read.
  */
-import { call } from '../base/calls/peer-call.ts';
 import { errorFields } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { nameOf, WITNESS_SPACE, type FileCatalog } from '../cache/file-catalog.ts';
 import { TEAMS_FORMAT } from '../cluster/state/cluster-format.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 
-export const WITNESS_CALLS = {
-  witness: call<unknown>('catalog.witness', 5000),
-  /** Whether the member's witness has all its records. */
-  witnessed: call<null, boolean>('catalog.witnessed', 2000),
-  /** The last pass of which the member is known to have lost records. 0: none. */
-  lostUpTo: call<null, number>('catalog.lostUpTo', 5000),
-};
-
 interface Options {
-  readonly cluster: Pick<ClusterParts, 'bindCalls' | 'state'>;
+  readonly cluster: Pick<ClusterParts, 'state'>;
   readonly catalog: Pick<FileCatalog, 'scan' | 'deleteAll'>;
   readonly logger: Logger;
 }
@@ -31,12 +22,8 @@ export class OldWitnesses {
   #isClosed = false;
 
   constructor(options: Options) {
-    const { bindCalls, state } = options.cluster;
+    const { state } = options.cluster;
     this.#options = options;
-    const calls = bindCalls(WITNESS_CALLS);
-    calls.witness.handle(() => undefined);
-    calls.witnessed.handle(() => false);
-    calls.lostUpTo.handle(() => 0);
     const follow = (): void => {
       if (state.current.format >= TEAMS_FORMAT) this.#deleting ??= this.#deleteAll();
     };

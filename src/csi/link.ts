@@ -60,9 +60,6 @@ export interface MounterCalls {
 
 export interface MounterResponse {
   readonly isMounted?: boolean;
-  /** Only drivers of 0.8.0 read these two, and refuse some attributes without them. */
-  readonly knowsSnapshots?: true;
-  readonly knowsModes?: true;
   readonly error?: WireError;
 }
 

@@ -110,7 +110,7 @@ class Mounter {
       else if (incoming.url !== '/mount') {
         throw new RingloadError('method_not_allowed', 'the mounter of this node is too old');
       } else if (!(await this.#refresh(order))) await this.#mount(order);
-      return { isMounted: this.#mounts.has(target), knowsSnapshots: true, knowsModes: true };
+      return { isMounted: this.#mounts.has(target) };
     });
   }
 

@@ -326,9 +326,8 @@ function replacementOf(view: ClusterView, root: string, id: string): NextSnapsho
     : (nextSnapshots.find(({ path }) => path === root) ?? {});
 }
 
-/** A peer of the previous release lists pinned paths among them. */
-export function snapshotStatesOf({ keptPaths = [] }: ClusterView): SnapshotCondition[] {
-  return keptPaths.filter((it): it is SnapshotCondition => it.snapshot !== undefined);
+export function snapshotStatesOf({ keptPaths = [] }: ClusterView): readonly SnapshotCondition[] {
+  return keptPaths;
 }
 
 function checkSnapshotStates(view: ClusterView): readonly CheckResult[] {

@@ -222,7 +222,6 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       cpuMs: Math.round((user + system) / 1000),
       // Without the request for this status.
       pendingRequests: channel.pendingCount - 1,
-      measuresWaits: true,
       ...writing?.status(),
       counters,
       ...(lastError && { lastError }),
@@ -238,7 +237,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     const spool = new Spool(settings.write.spoolDir, settings.write.spoolBytes, spoolThreads);
     const uploads = new Uploads({ ...parts, ...access });
     const locksFd = order.hasLocks && LOCKS_FD;
-    const ledger = new Ledger(order.hasLedger && LEDGER_FD);
+    const ledger = new Ledger(LEDGER_FD);
     writing = startWriting(
       { ...parts, peers: local, spool, ledger, uploads, device, grants },
       locksFd,

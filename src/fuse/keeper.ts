@@ -288,7 +288,6 @@ class Keeper {
       restarts: this.#startCount++,
       hasLocks: true,
       hasSpare,
-      hasLedger: true,
       known: this.#known,
     };
     const daemon = (this.#daemon = startRole('daemon', this.#stderr, ...fds, ...lineFds));

@@ -88,8 +88,6 @@ export interface DaemonOrder {
   readonly hasLocks?: true;
   /** The daemon may move the table of nodes to {@link SPARE_FD}. */
   readonly hasSpare?: boolean;
-  /** The daemon inherits {@link LEDGER_FD}. A keeper of 0.8.0 has none. */
-  readonly hasLedger?: true;
   /** The last that an earlier daemon has told the keeper. */
   readonly known?: KnownCluster | undefined;
 }
@@ -193,8 +191,6 @@ export interface DaemonStatus extends Partial<WritingStatus> {
   readonly memoryBytes: number;
   readonly cpuMs: number;
   readonly pendingRequests: number;
-  /** Only commands of 0.8.0 read it. */
-  readonly measuresWaits: true;
   readonly counters: Readonly<Counters>;
   readonly lastError?: { readonly atMs: number; readonly message: string };
 }

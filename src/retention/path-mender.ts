@@ -108,9 +108,6 @@ export async function mendPath(
 ): Promise<MendReply> {
   const { state, clock, loop, pages } = options;
   const { jobId, space, task, epoch } = request;
-  // Only 0.8.0 sends other tasks. They are for witnesses, of whose names this member knows nothing.
-  const unknown = { next: request.span.to, testimony: { lostCount: 0, isUnsure: true } };
-  if (!['count', 'fetch'].includes(task)) return unknown;
   const loadOf = (): PathRecord | undefined =>
     loadedPathsOf(state.current).findLast((load) => load.jobId === jobId);
   const isCurrent = (): boolean => pages.placement().epoch === epoch && !!(space ?? loadOf());

@@ -92,8 +92,7 @@ export class ClusterService {
       ? await calls.facts.ask(self, { asksStores: false })
       : undefined;
     const ailments = ailmentsOf([...[...facts].map(([id, told]) => ({ ...told, id })), ...guests]);
-    // Only a leader of 0.8.0 also reports pinned paths.
-    const keptPaths = reports.flatMap(([, it]) => it.keptPaths ?? []).filter((it) => it.snapshot);
+    const keptPaths = reports.flatMap(([, it]) => it.keptPaths ?? []);
     const snapshotsAtRisk = risksOf(reports.map(([, report]) => report));
     const nextSnapshots = nextSnapshotsOf(current, [
       ...snapshotsAtRisk.flatMap(({ root, lostFiles }) => (lostFiles > 0 ? root : [])),

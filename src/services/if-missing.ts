@@ -14,7 +14,7 @@ import type { Copies } from '../base/model/copies.ts';
 import { hasAllFiles } from '../base/model/load-filters.ts';
 import { pathStateText } from '../base/model/reports/path-state.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
-import { membersHolding, TEAMS_FORMAT } from '../cluster/state/cluster-format.ts';
+import { TEAMS_FORMAT } from '../cluster/state/cluster-format.ts';
 import { rivalOf } from '../cluster/state/apply/apply-submit.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { gapsOf, gapsOfSettings, gapsText, type Gap } from '../cluster/state/load-fields.ts';
@@ -110,12 +110,9 @@ export class IfMissing {
       // The submit gives the first result again, or refuses the versioned path.
       if (attempt.isDecided || rootsOf(asked).some((path) => snapshotPlaceOf(path)))
         return load(asked, { lackingUpTo: state.changes.last });
-      // The submit raises the format, unless the first attempt has shown that a guest prevents it.
-      const isOverPlain =
-        state.format >= TEAMS_FORMAT ||
-        (count === 1 && membersHolding(state, TEAMS_FORMAT).length === 0);
       const ofRemoval = asked.snapshot && { followsRemoval: true as const };
-      const rule = { ...ofRemoval, isOverPlain };
+      // The submit first raises the cluster to a format with this rule.
+      const rule = { ...ofRemoval, isOverPlain: true };
       const conditionsOf = this.#caches.conditions(isCurrent);
       const sources = await Promise.all(
         rootsOf(asked).map((path) =>
@@ -165,7 +162,7 @@ export class IfMissing {
         return withWarnings(answer, [answer.warnings ?? [], caution ?? []].flat());
       }
       case 'loading':
-        return inJob(found.job, asked, path, rule.isOverPlain);
+        return inJob(found.job, asked, path, true);
       case 'planned':
         throw awaited(found.schedule, asked, path);
       case 'missing': {

@@ -3,8 +3,6 @@ import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import type { SubmitResult } from '../cluster/state/commands.ts';
 import { gapsOf, gapsText, type Gap } from '../cluster/state/load-fields.ts';
 import { rootsOf, type RecordedSpec } from '../cluster/state/records/job-record.ts';
-import type { RulesInForce } from '../cluster/state/rule-book.ts';
-import { cited, shell } from '../base/text/shell.ts';
 import type { Submitted } from '../contract/values.ts';
 import type { JobId } from '../base/ids.ts';
 import { partialLoadWarnings } from '../load/job/report/partial-warnings.ts';
@@ -23,7 +21,6 @@ export type Answer = SubmitResult & Pick<Submitted, 'shortfall' | 'warnings'>;
 
 export interface AnswerParts extends CatchUpOptions {
   readonly state: () => ClusterState;
-  readonly rules: Pick<RulesInForce, 'explicitFreshnessOf'>;
 }
 
 /** @param specOf of a job that the request has joined */
@@ -54,7 +51,6 @@ export async function answerOf(
     ...(lost ? [`the load has joined job ${servingId}, which has other options: ${lost}`] : []),
     ...(job ? departureWarningsOfJob(state, job) : departureWarnings(state, asked)),
     ...keepWarnings(state, asked),
-    ...keepDeletedWarnings(parts, asked),
     ...importWarnings(state, asked, job && importOf(state.snapshots.get(asked.path), job.spec)?.id),
     ...partialLoadWarnings(state, asked),
   ];
@@ -65,14 +61,4 @@ function keepWarnings(state: ClusterState, spec: JobSpec): string[] {
   if (spec.keepMs === undefined) return [];
   if (spec.snapshot) return [stayingWarning('keep', spec.path)];
   return expiryWarnings(state, 'keep', rootsOf(spec));
-}
-
-function keepDeletedWarnings({ rules }: AnswerParts, spec: JobSpec): string[] {
-  const roots = spec.keepDeleted ? rootsOf(spec) : [];
-  const path = roots.find((root) => rules.explicitFreshnessOf(root) !== 'immutable');
-  if (path === undefined) return [];
-  const remedy = cited(shell`ringload cache rule ${path} --freshness immutable`);
-  return [
-    `${path} follows its store, so the next check takes deleted files away from readers, also with --keep-deleted; ${remedy} keeps them`,
-  ];
 }

@@ -9,7 +9,7 @@ import { Scheduler, type SchedulerOptions } from '../load/job/leader/schedules/s
 import { JobPreflight, type PreflightOptions } from '../load/job/listing/job-preflight.ts';
 import { loweredCountWarnings } from '../load/job/snapshots/snapshot-warnings.ts';
 import { hiddenWarnings } from '../load/job/report/warnings.ts';
-import { type AnswerParts, answerOf, type Answer } from './load-answer.ts';
+import { answerOf, type Answer } from './load-answer.ts';
 import { JOB_DEFAULTS, type JobSpec } from '../load/job/spec/spec.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import { inLiveOf } from '../cluster/state/snapshots/published.ts';
@@ -31,7 +31,7 @@ export interface ScheduleServiceOptions
     Omit<SchedulerOptions, 'prepare' | 'commit' | 'pack' | 'limitsOf'>,
     Pick<ClusterParts, 'proposer'> {
   readonly limits: SchedulerOptions['limits'];
-  readonly rules: SchedulerOptions['rules'] & AnswerParts['rules'];
+  readonly rules: SchedulerOptions['rules'] & PreflightOptions['rules'];
   readonly onChange: (listener: () => void) => void;
 }
 
@@ -47,7 +47,7 @@ export class ScheduleService {
       ...options,
       limitsOf: options.proposer.limitsOf,
       pack,
-      prepare: (schedule) => this.#prepare(schedule),
+      prepare: (schedule) => this.#prepare(schedule, 'checkRun'),
       commit: (command) => options.proposer.commitAsLeader(command),
     });
     options.onChange(() => this.#scheduler.follow());
@@ -77,7 +77,7 @@ export class ScheduleService {
     let spec: JobSpec = stored;
     let lowered: readonly string[] = [];
     const { schedule, job } = (await attempt.once(async () => {
-      spec = await this.#prepare(settings);
+      spec = await this.#prepare(settings, 'check');
       lowered = loweredCountWarnings(this.#options.state(), spec);
       return attempt.commit(proposer, {
         kind: 'schedule.set',
@@ -125,8 +125,11 @@ export class ScheduleService {
   }
 
   /** Checks a run as a submit is checked. The index file may have got other lines since the last one. */
-  async #prepare({ spec, indexWithin }: ScheduleRequest): Promise<JobSpec> {
-    const checked = await this.#preflight.check(spec);
+  async #prepare(
+    { spec, indexWithin }: ScheduleRequest,
+    check: 'check' | 'checkRun',
+  ): Promise<JobSpec> {
+    const checked = await this.#preflight[check](spec);
     if (!indexWithin) return checked;
     await this.#preflight.checkIndex(checked, (line) => {
       if (mayUse({ name: '', role: 'load', paths: indexWithin }, line)) return;

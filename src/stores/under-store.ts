@@ -216,8 +216,6 @@ export interface UnderStore {
   lackOfCredentials?(): RingloadError | undefined;
   /** Absent if the mount refuses writes. */
   readonly writer?: StoreWriter;
-  /** It has no writer because the cluster has it with `writes=through`. */
-  readonly wasThrough?: true;
   /** Returns one empty page with `done` if the root does not exist. @throws ufs_* */
   list(request: ListRequest, signal: AbortSignal): Promise<ListPage>;
   /**

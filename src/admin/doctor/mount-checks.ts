@@ -9,7 +9,6 @@ import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-stor
 import { haveExpired } from '../../load/job/retry-policy.ts';
 import type { MountInForce } from '../mounts/live-mounts.ts';
 import { note, ok, timed, wrong } from '../../findings/check.ts';
-import { isThrough, throughRemedy, throughText } from '../../stores/retired-settings.ts';
 import { settingNamesOf } from '../../stores/settings.ts';
 import { lackingRightText } from '../../stores/store-versions.ts';
 import { kindOf } from '../../stores/table.ts';
@@ -49,15 +48,10 @@ export async function checkMounts(options: MountOptions): Promise<readonly Check
   }
   const results: CheckResult[][] = [];
   await forEachAtOnce(mounts, TURN_COUNT, async (path, at) => {
-    const checks = [...checkThrough(path, options), ...(await checkMount(path, options))];
+    const checks = await checkMount(path, options);
     results[at] = checks.map((check) => ({ ...check, path }));
   });
   return results.flat();
-}
-
-function checkThrough(path: string, { inForce }: MountOptions): CheckResult[] {
-  const isMeant = inForce.some((mount) => mount.path === path && isThrough(mount));
-  return isMeant ? [note(MOUNT, throughText(path), throughRemedy(path))] : [];
 }
 
 /** A single probe passes where readers and loads are held back. */

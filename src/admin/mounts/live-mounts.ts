@@ -17,8 +17,7 @@ import { canonicalRoot } from '../../stores/path.ts';
 import type { NamedMount, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
 import { withInherited } from '../../stores/inner-stores.ts';
-import { isThrough, withoutRetired } from '../../stores/retired-settings.ts';
-import { overriding } from '../../stores/wrap-stores.ts';
+import { withoutRetired } from '../../stores/retired-settings.ts';
 
 /** Fewest sockets of a mount, even when there are many mounts. */
 const SOCKET_MIN_COUNT = 4;
@@ -184,9 +183,8 @@ export class LiveMounts implements UnderStores {
     this.#open.set(path, { key, store });
   }
 
-  async #openStore(config: MountConfig): Promise<UnderStore> {
-    const store = await this.#options.open(withoutRetired(config));
-    return isThrough(config) ? { ...overriding(store, () => ({})), wasThrough: true } : store;
+  #openStore(config: MountConfig): Promise<UnderStore> {
+    return this.#options.open(withoutRetired(config));
   }
 
   #unusable(path: string, { code, message }: RingloadError): UnderStore {

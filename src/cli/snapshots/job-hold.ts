@@ -38,7 +38,7 @@ export class JobHold {
     this.#cluster = cluster;
     const digest = createHash('sha256').update(plan.place.job).digest('hex').slice(0, 12);
     const { name = '', batch } = cluster.identity ?? {};
-    // Hosts of the previous release call a job in Slurm by its bare id.
+    // A job in Slurm is called by its bare id. The hosts of a job share the hold by this name, whatever their release.
     const called = name === batch ? name.slice(name.lastIndexOf('-') + 1) : name;
     this.#leaseMs = Math.min(LEASE_MS.max, Math.max(LEASE_MS.min, plan.startMaxMs));
     this.attempt = {
@@ -73,18 +73,18 @@ export class JobHold {
     throw new RingloadError('conflict', message);
   }
 
-  /** @param ask takes the snapshot, and on several hosts this hold with it; undefined: it has taken nothing */
+  /** @param ask takes the snapshot, and on several hosts this hold with it */
   async joinThrough(
     path: string,
-    ask: (attempt?: JobHold['attempt']) => Promise<string | undefined>,
-  ): Promise<string | undefined> {
+    ask: (attempt?: JobHold['attempt']) => Promise<string>,
+  ): Promise<string> {
     if (this.#plan.place.hostCount === 1) return this.#withLeader(path, ask);
     const id = await this.#take(path, () => ask(this.attempt));
-    this.#isKept = id !== undefined;
+    this.#isKept = true;
     return id;
   }
 
-  async #take<Id extends string | undefined>(path: string, ask: () => Promise<Id>): Promise<Id> {
+  async #take(path: string, ask: () => Promise<string>): Promise<string> {
     const id = await this.#withLeader(path, () => {
       // Before the request, whose response may never come.
       this.#paths.set(path, undefined);
@@ -92,7 +92,7 @@ export class JobHold {
     });
     this.#paths.set(path, id);
     // It ends with the job.
-    if (id !== undefined) this.#renew(path, id).catch(() => undefined);
+    this.#renew(path, id).catch(() => undefined);
     return id;
   }
 

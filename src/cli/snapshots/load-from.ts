@@ -1,5 +1,5 @@
 /** `load --from`. Its standard output is the id of the snapshot, so that a script can hand it to a mount. */
-import { RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError } from '../../base/errors.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import type { SubmitAnswer } from '../../client/responses.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
@@ -46,13 +46,7 @@ export async function untilImported(
   { path, submit, wait, waitMaxMs }: Import,
 ): Promise<{ readonly answer: SubmitAnswer; readonly failed?: JobStatus }> {
   const { terminal } = context;
-  const request = await withSentLock(client, submit);
-  const answer = await client.submit(request).catch((thrown: unknown) => {
-    const { hold, ...others } = request;
-    // A peer of the previous release refuses the field.
-    if (hold === undefined || toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
-    return client.submit(others);
-  });
+  const answer = await client.submit(await withSentLock(client, submit));
   const { outcome, snapshot, warnings: said, followUpJobId: jobId = answer.jobId } = answer;
   printWarnings(terminal, said);
   const source = snapshot === undefined ? `job ${jobId}` : `snapshot ${snapshot}`;

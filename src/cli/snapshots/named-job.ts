@@ -1,11 +1,10 @@
 /** The share of this host in a job that has a name, and so keeps its snapshots. `apply-named-job.ts` has the rule. */
-import { isTooOld, RingloadError, toRingloadError } from '../../base/errors.ts';
+import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { isBinding } from '../../base/model/job-names.ts';
 import { shell } from '../../base/text/shell.ts';
 import { formatExactDuration } from '../../base/units.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { pause } from '../../client/peer-caller.ts';
-import { isUnknownRoute } from '../../client/route-calls.ts';
 import type { NamedJobList } from '../../contract/values.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { WaitContext } from '../commands/loads/job-end.ts';
@@ -36,11 +35,9 @@ interface NamedJobOptions {
   readonly jobHold: JobHold;
 }
 
-/** Where a method resolves with no id, the cluster keeps no snapshot for the job, and the caller goes on without. */
 export class NamedJob {
   readonly #options: NamedJobOptions;
   readonly #taken: Taken[] = [];
-  #hasOldPeers = false;
 
   constructor(options: NamedJobOptions) {
     this.#options = options;
@@ -58,9 +55,8 @@ export class NamedJob {
   }
 
   /** The snapshot that was current at the job's first start. */
-  async takeCurrent(path: string): Promise<string | undefined> {
+  takeCurrent(path: string): Promise<string> {
     const { jobHold } = this.#options;
-    if (this.#hasOldPeers) return undefined;
     return jobHold.joinThrough(path, (attempt) => this.#start(path, CURRENT, CURRENT, attempt));
   }
 
@@ -68,6 +64,7 @@ export class NamedJob {
    * It needs no leader.
    * @param name an id or a tag
    * @param from the lock file whose import has that id
+   * @returns undefined if the cluster keeps no snapshot for the job: the caller goes on without
    * @throws conflict if the lock file gave other files at an earlier start
    */
   async takeNamed(path: string, name: string, from?: string): Promise<string | undefined> {
@@ -130,8 +127,8 @@ export class NamedJob {
 
   async #earlier(path: string): Promise<NamedJobList> {
     const { name, batch } = this.#options.identity;
-    const list = await this.#unlessOld((client) => client.snapshots.jobs({ path, name }));
-    return { stale: false, ...list, jobs: list?.jobs.filter((it) => isBinding(it, batch)) ?? [] };
+    const list = await this.#options.client.snapshots.jobs({ path, name });
+    return { ...list, jobs: list.jobs.filter((it) => isBinding(it, batch)) };
   }
 
   async #start(
@@ -139,24 +136,21 @@ export class NamedJob {
     asked: string,
     choice: string,
     attempt?: JobHold['attempt'],
-  ): Promise<string | undefined> {
-    const { context, identity, place, jobHold } = this.#options;
+  ): Promise<string> {
+    const { client, context, identity, place, jobHold } = this.#options;
     const { name, batch, resumeMs } = identity;
-    const started = await this.#unlessOld((client) =>
-      client.snapshots.startJob({
-        path,
-        name,
-        id: asked,
-        choice,
-        resumeWithin: `${resumeMs}ms`,
-        host: place.hostIndex,
-        hostCount: place.hostCount,
-        start: jobHold.start,
-        ...(batch !== undefined && { batch }),
-        ...(attempt && { attempt }),
-      }),
-    );
-    if (!started) return undefined;
+    const started = await client.snapshots.startJob({
+      path,
+      name,
+      id: asked,
+      choice,
+      resumeWithin: `${resumeMs}ms`,
+      host: place.hostIndex,
+      hostCount: place.hostCount,
+      start: jobHold.start,
+      ...(batch !== undefined && { batch }),
+      ...(attempt && { attempt }),
+    });
     const { id, root, resumed, rolledBack } = started;
     if (rolledBack !== undefined) {
       const text = `snapshot ${rolledBack} of ${root} was rolled back, so job ${name} now gets ${id}; its earlier checkpoints come from the rejected files`;
@@ -189,21 +183,6 @@ export class NamedJob {
     const { identity, place, jobHold } = this.#options;
     const own = { name: identity.name, host: place.hostIndex, start: jobHold.start };
     return client.snapshots.reportJob({ ...taken, ...own, outcome });
-  }
-
-  /** Undefined during an upgrade: a peer of the previous release lacks the route, or the cluster format. */
-  async #unlessOld<T>(send: (client: RingloadClient) => Promise<T>): Promise<T | undefined> {
-    const { client, context, identity } = this.#options;
-    if (this.#hasOldPeers) return undefined;
-    try {
-      return await send(client);
-    } catch (thrown) {
-      if (!isUnknownRoute(thrown) && !isTooOld(thrown)) throw thrown;
-      this.#hasOldPeers = true;
-      const text = `job ${identity.name} gets the current snapshot at each start, until all peers run this version of Ringload`;
-      printWarnings(context.terminal, text);
-      return undefined;
-    }
   }
 }
 

@@ -1,6 +1,5 @@
 /** `snapshot forget-job`, and the training jobs in `snapshot list`. */
 import type { RingloadClient } from '../../client/client.ts';
-import { isUnknownRoute } from '../../client/route-calls.ts';
 import type { NamedJobStatus } from '../../contract/values.ts';
 import type { CliContext } from '../context.ts';
 import type { CommandInput } from '../input.ts';
@@ -18,15 +17,12 @@ export async function runForgetJob(context: CliContext, input: CommandInput): Pr
   return 0;
 }
 
-/** Those that have not succeeded. A peer of the previous release knows none. */
+/** Those that have not succeeded. */
 export async function namedJobsAt(
   client: RingloadClient,
   path?: string,
 ): Promise<NamedJobStatus[]> {
-  const { jobs } = await client.snapshots.jobs({ path }).catch((thrown: unknown) => {
-    if (!isUnknownRoute(thrown)) throw thrown;
-    return { jobs: [] };
-  });
+  const { jobs } = await client.snapshots.jobs({ path });
   return jobs.filter(({ state }) => state !== 'succeeded');
 }
 

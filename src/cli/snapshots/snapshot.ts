@@ -26,12 +26,7 @@ import { oneSnapshotArguments, snapshotArguments } from './snapshot-names.ts';
 export async function runSnapshotList(context: CliContext, input: CommandInput): Promise<number> {
   const [path] = input.args.length > 0 ? snapshotArguments(input) : [];
   const client = await context.connect();
-  const listed = (frees: boolean) => client.snapshots.list(path, input.flag('check'), frees);
-  // A peer of the previous release refuses the parameter.
-  const list = await listed(true).catch((thrown: unknown) => {
-    if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
-    return listed(false);
-  });
+  const list = await client.snapshots.list(path, input.flag('check'), true);
   const { snapshots, stale } = list;
   const hasTags = snapshots.some(({ tags, pinned }) => tags ?? pinned);
   const hasMakers = snapshots.some(({ madeBy }) => isNamed(madeBy));

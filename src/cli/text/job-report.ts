@@ -183,7 +183,6 @@ function optionsText({ spec }: JobStatus): string {
     ...(spec.verify ? ['verify'] : []),
     ...(spec.partialListing ? ['partial listing'] : []),
     ...(spec.keepDeleted ? ['keep deleted'] : []),
-    ...(spec.evenPinned ? ['even pinned'] : []),
     ...(bandwidth === undefined ? [] : [`at most ${formatRate(bandwidth)} per peer`]),
     ...(spec.fileFilterRegex === undefined
       ? []

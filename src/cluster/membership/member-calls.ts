@@ -14,8 +14,6 @@ export const MEMBER_CALLS = {
   /** See `hung-logs.ts`. */
   logHangs: message<null>('member.logHangs'),
   snapshotPiece: call<SnapshotPiece, { next: number }>('raft.snapshotPiece', 10_000),
-  /** Only peers of 0.8.0 ask this. */
-  propose: call<Command, CommandResult>('cluster.propose', 3000),
   /** The leader may not know the format. The deadline is short, so that the proposer has time left for another leader. */
   proposeInFormat: call<{ command: Command; format: number }, CommandResult>(
     'cluster.proposeInFormat',

@@ -39,6 +39,7 @@ const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
   },
   hasOneCopy: noFlag,
   sparesCached: noFlag,
+  evenPinned: noFlag,
   on: ({ on = [] }) =>
     valued(
       '--on',
@@ -53,7 +54,6 @@ const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
   verify: (it) => given('--verify', it.verify),
   partialListing: (it) => given('--partial-listing', it.partialListing),
   keepDeleted: (it) => given('--keep-deleted', it.keepDeleted),
-  evenPinned: (it) => given('--even-pinned', it.evenPinned),
   priority: (it) => valued('--priority', it.priority),
   alias: (it) => valued('--alias', it.alias),
   bandwidthBps: (it) => valued('--bandwidth', sizeOf(it.bandwidthBps)),

@@ -131,10 +131,7 @@ export const cluster = named('Cluster', {
     listOf(
       object({
         path: text,
-        snapshot: optional(
-          text,
-          'its id; absent only for the pinned paths that a peer of 0.8.0 lists',
-        ),
+        snapshot: described(text, 'its id'),
         pathState: choice(PATH_STATES),
         reason: optional(text),
         hasAllBytes: described(flag, 'true if the caches have each of its bytes'),

@@ -7,7 +7,6 @@ import { errorFields } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Proposer } from '../../cluster/membership/consensus/proposer.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
-import { TEAMS_FORMAT } from '../../cluster/state/cluster-format.ts';
 import { copyCountOf } from '../../cluster/state/kept-bytes.ts';
 import type { SnapshotRecord, SnapshotSet } from '../../cluster/state/snapshots/snapshot-set.ts';
 import type { Coordinator } from '../../load/job/leader/coordinator.ts';
@@ -49,9 +48,9 @@ export class ShareMeter {
   }
 
   async #tick(): Promise<void> {
-    const { state, coordinator, logger } = this.#options;
+    const { coordinator, logger } = this.#options;
     if (!coordinator.isLeading) this.#measured.clear();
-    if (!coordinator.isLeading || this.#isMeasuring || state.current.format < TEAMS_FORMAT) return;
+    if (!coordinator.isLeading || this.#isMeasuring) return;
     const due = this.#nextSets().filter((set) => this.#isDue(set));
     if (due.length === 0) return;
     this.#isMeasuring = true;

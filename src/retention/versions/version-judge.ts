@@ -21,12 +21,7 @@ import { groupBy } from '../../base/collections/group-by.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { type Call, gather } from '../../base/calls/peer-call.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
-import {
-  isCorrupt,
-  WITNESS_SPACE,
-  type FileCatalog,
-  type FileRecord,
-} from '../../cache/file-catalog.ts';
+import { isCorrupt, type FileCatalog, type FileRecord } from '../../cache/file-catalog.ts';
 import type { OpenReads, VersionName } from '../../cache/index/open-reads.ts';
 import { peersNearFile, recordsNear } from '../../versions/loads/records-near.ts';
 import type { JobOrder } from '../../versions/record-order.ts';
@@ -193,8 +188,7 @@ export class VersionJudge {
 
   async #recordsHere(paths: readonly string[]): Promise<FileRecord[]> {
     const records = await this.#options.catalog.getAll(paths);
-    // Only 0.8.0 asks for the records of a witness, which this release does not keep up to date.
-    return records.flatMap((it) => (it && it.space !== WITNESS_SPACE ? it : []));
+    return records.filter((it) => it !== undefined);
   }
 
   /**

@@ -96,6 +96,9 @@ export function parseRuleEntry(entry: SetupEntry): PathRule {
   throw invalidArgument(`the rule of ${rule.path} sets nothing: use ${RULE_NAMES.join(', ')}`);
 }
 
+/** Stored schedules and exported files may have it. It is left out when they are exported or read. */
+const RETIRED_OPTION = 'evenPinned';
+
 /** Leaves out what has its default, but for the segment size, whose default is a setting of each peer. */
 export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): SetupEntry {
   const { path, paths, index, linksWithin, skipIfExists, reload, on, hasOneCopy, ...options } =
@@ -103,7 +106,7 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
   const isAll = !hasOneCopy && isSameCopies(spec, { replicaCount: 1, on: [EVERY_PEER] });
   const defaults: SetupEntry = { ...JOB_DEFAULTS, segmentSizeBytes: undefined };
   const written = Object.entries(options)
-    .filter(([name, value]) => value !== defaults[name])
+    .filter(([name, value]) => value !== defaults[name] && name !== RETIRED_OPTION)
     .map(([name, value]): [string, unknown] => {
       const field = specFieldOf(name.replace(/Bps$/, '')) ?? name;
       if (/(?:Bytes|Bps)$/.test(name)) return [field, formatExactSize(Number(value))];
@@ -125,7 +128,10 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
 const SCHEDULE_NAMES = ['every', 'linksWithin', 'indexWithin', 'owner'];
 
 /** @throws invalid_argument */
-export function parseScheduleEntry(entry: SetupEntry, bounds: SpecBounds): ScheduleRequest {
+export function parseScheduleEntry(
+  { [RETIRED_OPTION]: _retired, ...entry }: SetupEntry,
+  bounds: SpecBounds,
+): ScheduleRequest {
   const isKnown = (name: string): boolean => SCHEDULE_NAMES.includes(name) || !!specFieldOf(name);
   refuseUnknown(entry, isKnown, ['every', ...SCHEDULE_FIELDS]);
   const { linksWithin, indexWithin, owner, ...request } = entry;

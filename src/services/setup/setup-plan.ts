@@ -29,7 +29,6 @@ import type { SpecBounds } from '../../load/job/spec/parse-spec.ts';
 import type { JobSpec } from '../../load/job/spec/spec.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { withInherited } from '../../stores/inner-stores.ts';
-import { isThrough, throughRemedy, throughText } from '../../stores/retired-settings.ts';
 import * as entries from './entries.ts';
 import { ANYONE } from '../../read/rights/principal.ts';
 import type { ScheduleRequest, Setup, SetupChange, SetupEntry } from '../../contract/values.ts';
@@ -205,12 +204,7 @@ class SetupPlan {
       : { kind: 'mount.add', mount };
     const { configured, force = false } = this.#options;
     const warning = checkLiveSwitch({ state: this.#state, configured, force }, command);
-    const through = isThrough(mount) ? `${throughText(path)}: ${throughRemedy(path)}` : undefined;
-    this.#add(
-      change,
-      command,
-      [warning, through].filter((it) => it !== undefined),
-    );
+    this.#add(change, command, warning === undefined ? [] : [warning]);
   }
 
   /** A rule without fields is removed. */

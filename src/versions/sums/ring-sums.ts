@@ -31,7 +31,7 @@ export interface SumsRequest {
   readonly peers: readonly PeerId[];
   readonly needsSegments: boolean;
   readonly snapshots?: readonly (Copies & { readonly space: string })[] | undefined;
-  /** As `RangeQuery` has it. Peers of 0.8.0 ignore it. */
+  /** As `RangeQuery` has it. */
   readonly compares?: boolean;
   /** These three fields say how far the caller has applied the log. */
   readonly epoch: number;

@@ -12,7 +12,6 @@ import {
 } from '../../read/rights/principal.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
 import { isAtOrBelow, mountOf } from '../../stores/path.ts';
-import { throughRemedy, throughText } from '../../stores/retired-settings.ts';
 import type { StoreWriter } from '../../stores/store-writer.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
@@ -99,10 +98,6 @@ export function readOnly(
   const isBelow = directory.startsWith(`${mount}/`);
   // Both commands would read what follows a comma as a setting of the store, such as its endpoint.
   const prefix = isBelow && !directory.includes(',') ? directory : `${mount}/PREFIX`;
-  if (stores.storeOf(path).wasThrough) {
-    const message = `The store ${throughText(mount)}. To allow writes: ${throughRemedy(mount, prefix)}.`;
-    return new RingloadError('method_not_allowed', message);
-  }
   const nested = `give the prefix that programs write a store of its own, unless it has a published data set: ${shell`ringload mount add ${prefix} writes=live`}, or ${shell`--mount ${prefix},writes=live`}.`;
   if (writable !== undefined) return refused(`Write below ${writable}, or ${nested}`);
   const whole = ` If the store has no published data sets, it can take writes itself: ${shell`ringload mount set ${mount} writes=live`}.`;

@@ -40,3 +40,8 @@ export async function statusesOf(stage: Stage, key: string): Promise<number[]> {
   });
   return [...new Set(await Promise.all(statuses))];
 }
+
+/** A load that keeps deleted files needs that. */
+export async function makeImmutable({ cluster }: Stage, path: string): Promise<void> {
+  await cluster.peers[0]!.api.json('POST', '/v1/cache/rules', { path, freshness: 'immutable' });
+}

@@ -19,7 +19,7 @@ for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) 
       await using folder = await tempFolder('stored');
       const { archive, answers } = storedFilesOf(release);
       execFileSync('tar', ['-xzf', archive, '-C', folder.path]);
-      const released = JSON.parse(await readFile(answers, 'utf8')) as Answers;
+      const released = JSON.parse(await readFile(answers, 'utf8'), withoutRetired) as Answers;
       const current = await onStoredData('read', PROGRAM, folder.path);
       t.true(Object.keys(released.files).length > 5);
       const expected = withoutStandIns(released, current);
@@ -28,6 +28,11 @@ for (const release of sampled([RELEASES[0]!, PREVIOUS], RELEASES.slice(1, -1))) 
         t.true(Object.keys(peerBytes).length >= SNAPSHOT_COPY_COUNT, `the copies of ${path}`);
     },
   );
+}
+
+/** Clients do not see this option of stored jobs and schedules. */
+function withoutRetired(name: string, value: unknown): unknown {
+  return name === 'evenPinned' ? undefined : value;
 }
 
 function isOfSnapshot({ snapshots }: Answers): (file: { readonly path: string }) => boolean {

@@ -149,7 +149,7 @@ for (const keepDeleted of [false, true]) {
   test.serial(`room: ${title}`, async (t) => {
     const scene = await sceneOf(t, 2);
     await scene.rule('model', { priority: 'high' });
-    await scene.rule('table', { priority: 'low' });
+    await scene.rule('table', { priority: 'low', ...(keepDeleted && { freshness: 'immutable' }) });
     scene.put('model', 24);
     scene.put('table', 64, { prefix: 'monday' });
     for (const directory of ['model', 'table']) await scene.loadAt(directory);

@@ -236,7 +236,6 @@ export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   modifiedBefore: { values: [BETWEEN_FILES_MS], warning: 'filters', inSpec: 'modifiedBeforeMs' },
   priority: { values: ['high', 'high', 'low'], warning: null },
   keepDeleted: { values: [true], warning: null },
-  evenPinned: { values: [true], warning: null },
   fit: { values: [true, 8000], warning: null },
   snapshot: { values: [true], warning: null },
   keepSnapshots: { values: [1, 3, 3], warning: 'snapshots' },

@@ -31,7 +31,6 @@ const OPTIONS = ['paths', ...Object.keys(LOAD_OPTIONS)] as readonly Option[];
 const FAVOURED_SHARE = 0.3;
 const EXCLUSIVE = [
   ['skipIfExists', 'reload'],
-  ['keepDeleted', 'evenPinned'],
   ['fit', 'metadataOnly'],
   ['modifiedAfter', 'modifiedBefore'],
   ['every', 'keep'],
@@ -100,7 +99,7 @@ export class StepDrawer {
       this.#options(Object.fromEntries(kept), added, chance.hit(0.85) ? path : this.#nested(path)),
     );
     const others = this.#allowed(step.path).filter((it) => it !== by);
-    const isOther = !step.load['evenPinned'] && others.length > 0 && chance.hit(0.8);
+    const isOther = others.length > 0 && chance.hit(0.8);
     return isOther ? { ...step, by: this.#pick(others) } : step;
   }
 
@@ -317,7 +316,7 @@ export class StepDrawer {
 
   #loadOf(load: Load): StepOf<'load'> {
     const path = rootsOf(load)[0]!;
-    const by = load['evenPinned'] ? 'admin' : this.#person(path);
+    const by = this.#person(path);
     const at = this.#chance.whole(0, 4);
     return { kind: 'load', path, by, at, load, isDetached: this.#has('isDetached') };
   }

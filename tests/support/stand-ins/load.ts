@@ -138,7 +138,7 @@ export const PREFLIGHT_STAND_INS = {
   state: () => EMPTY_STATE,
   limits: { throttlePatienceMs: Infinity },
   isSkipped: () => false,
-  rules: { live: NO_LIVE_STORES },
+  rules: { live: NO_LIVE_STORES, explicitFreshnessOf: () => undefined },
   isCached: async () => false,
   untilFounded: async () => undefined,
 } satisfies Partial<PreflightOptions>;

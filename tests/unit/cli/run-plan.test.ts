@@ -173,7 +173,7 @@ test('run: --cluster refuses what would change the cluster, or needs a cache of 
     ['--cluster --load s3://b/d --write s3://b/w,writes=live', /changes no store/],
     ['--cluster --load s3://b/d,snapshot=', /name a snapshot/],
     ['--cluster --load s3://b/d --keep-written', /needs --write-mount/],
-    ['--load s3://b/d --write s3://b/w,writes=through', /through was removed in 0\.9\.0/],
+    ['--load s3://b/d --write s3://b/w,writes=through', /writes.*live/],
     ['--load s3://b/d --max-wait 1s', /--max-wait needs --cluster/],
     ['--load s3://b/d --peer 127.0.0.1:1', /--peer needs --cluster/],
     ['--load s3://b/d --timeout 1s', /--timeout needs --cluster/],

@@ -7,9 +7,8 @@ import { serializeState } from '../../../src/cluster/state/cluster-state.ts';
 import { startsOf } from '../../../src/cluster/state/cluster-format.ts';
 import { OLD_RULES } from '../../../src/compat/old-log.ts';
 import { OldWitnesses } from '../../../src/compat/old-witnesses.ts';
-import { callBinder } from '../../../src/base/calls/peer-call.ts';
 import { World } from '../cluster/state/support.ts';
-import { drainMicrotasks, FakeNetwork, idOf } from '../peer/support/fakes.ts';
+import { drainMicrotasks } from '../peer/support/fakes.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 
 function open() {
@@ -36,9 +35,9 @@ test('old loads: a record has a holding until format 12, and none afterwards', (
   t.deepEqual(haveHoldings(), [false, false]);
 });
 
-test('old loads: witnesses are "unknown", and their records go with format 12', async (t) => {
+test('old loads: the records of witnesses go with format 12', async (t) => {
   const { state, useFormat } = open();
-  const [catalog, network] = [new MemoryFileCatalog(), new FakeNetwork()];
+  const catalog = new MemoryFileCatalog();
   const plain = { path: 's3://b/0', version: '1' } as FileRecord;
   const witnessed = Array.from({ length: 1500 }, (_, at) => ({
     ...plain,
@@ -46,9 +45,7 @@ test('old loads: witnesses are "unknown", and their records go with format 12', 
     space: WITNESS_SPACE,
   }));
   await catalog.putAll([plain, ...witnessed]);
-  const cluster = { state, bindCalls: callBinder(idOf('a'), network) };
-  const witnesses = new OldWitnesses({ cluster, catalog, logger: silentLogger });
-  t.false(await network.ask('b', 'catalog.witnessed', null));
+  const witnesses = new OldWitnesses({ cluster: { state }, catalog, logger: silentLogger });
   await drainMicrotasks();
   t.is(await catalog.count(), 1501);
   useFormat();

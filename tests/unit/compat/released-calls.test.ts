@@ -5,7 +5,6 @@ import { callBinder } from '../../../src/base/calls/peer-call.ts';
 import { isFrameType } from '../../../src/cluster/links/frames/frame.ts';
 import { GUEST_CALLS } from '../../../src/cluster/membership/guests/guest-calls.ts';
 import { PEER_CALLS } from '../../../src/coordination/peer-calls.ts';
-import { WITNESS_CALLS } from '../../../src/compat/old-witnesses.ts';
 import { NOTE_CALLS } from '../../../src/compat/old-notes.ts';
 import { COPY_CALLS } from '../../../src/guests/copy-calls.ts';
 import { USE_CALLS } from '../../../src/retention/usage/guest-use.ts';
@@ -17,11 +16,11 @@ const RELEASED_CALLS = `
   audit.entries bandwidth.lease bench.copy bench.disks bench.end bench.fetch bench.firstByte
   bench.hold bench.keep bench.list bench.offer bench.watch cache.freeStatus cache.freeSteps
   cache.freed catalog.get catalog.getAll catalog.life
-  catalog.lostUpTo catalog.narrowed catalog.readThrough catalog.scan catalog.sums
-  catalog.sumsOfMany catalog.witness catalog.witnessed changes.add changes.appended
+  catalog.narrowed catalog.readThrough catalog.scan catalog.sums
+  catalog.sumsOfMany changes.add changes.appended
   changes.applied changes.lease
   cluster.alive cluster.belong cluster.date cluster.forceOut cluster.hello cluster.join
-  cluster.logReport cluster.meet cluster.places cluster.propose cluster.proposeInFormat
+  cluster.logReport cluster.meet cluster.places cluster.proposeInFormat
   cluster.readIndex cluster.recover cluster.stopping cluster.transfer copy.items copy.sums
   deleted.candidates deleted.remove deleted.retire deleted.search doctor.checks
   doctor.guestReach guest.fill guest.follow guest.join guest.lease guest.leave guest.offer
@@ -48,18 +47,21 @@ const TABLES: Record<string, { readonly name: string }>[] = [
   GUEST_CALLS,
   COPY_CALLS,
   NOTE_CALLS,
-  WITNESS_CALLS,
   READER_CALLS,
   USE_CALLS,
 ];
 const RETIRED_NAMES = [
   'catalog.digests',
+  'catalog.lostUpTo',
+  'catalog.witness',
+  'catalog.witnessed',
   'changes.flush',
   'changes.order',
   'changes.tell',
   'checks.met',
   'checks.report',
   'cluster.announceAgain',
+  'cluster.propose',
   'doctor.guestListings',
   'raft.snapshot',
   'repair.copy',

@@ -139,6 +139,8 @@ test('submit: warns of each option that the job which it joins does not have', a
   a.answers.value = { jobId: 'j', outcome: 'already-running' };
   const running = { ...SPEC, alias: 'first' };
   b.own.state = stateOf(members, { jobs: [{ ...job('j', SPEC.path), spec: running }] });
+  const rule = { path: SPEC.path, freshness: 'immutable' } as const;
+  a.own.state = { ...a.own.state, rules: new Map([[rule.path, rule]]) };
   const answerTo = (asked: Partial<JobSpec>) => net.settle(a.service.submit({ ...SPEC, ...asked }));
   t.deepEqual(await answerTo({ priority: 'low' }), a.answers.value);
   for (const [asked, words] of [
@@ -151,7 +153,7 @@ test('submit: warns of each option that the job which it joins does not have', a
     [{ partialListing: true }, /not partial$/],
     [{ metadataOnly: true }, /loads the bytes$/],
     [{ include: ['*.a'], minSizeBytes: 1 }, /options: it also loads files [^,]*$/],
-    [{ keepDeleted: true }, /removes deleted files,/],
+    [{ keepDeleted: true }, /removes deleted files$/],
   ] satisfies [Partial<JobSpec>, RegExp][]) {
     const { shortfall, warnings } = await answerTo(asked);
     t.is(shortfall, undefined, 'a client would submit again');
@@ -160,13 +162,16 @@ test('submit: warns of each option that the job which it joins does not have', a
   await net.close();
 });
 
-test('submit: says that checks undo keepDeleted, unless the path is immutable', async (t) => {
+test('submit: keepDeleted is refused unless the path is immutable', async (t) => {
   const { net, a, members } = await world();
-  const warnings = async () => (await a.service.submit({ ...SPEC, keepDeleted: true })).warnings;
-  t.regex((await warnings())?.join() ?? '', /'ringload cache rule \S+ --freshness immutable'/);
+  const submit = () => a.service.submit({ ...SPEC, keepDeleted: true });
+  await t.throwsAsync(submit(), {
+    code: 'conflict',
+    message: /'ringload cache rule \S+ --freshness immutable'/,
+  });
   const rule = { path: SPEC.path, freshness: 'immutable' } as const;
   a.own.state = { ...stateOf(members), rules: new Map([[rule.path, rule]]) };
-  t.is(await warnings(), undefined);
+  t.is((await submit()).warnings, undefined);
   await net.close();
 });
 

@@ -72,6 +72,7 @@ test.serial(
   'reload: a member keeps what the load that it missed has filtered out or kept',
   async (t) => {
     const story = await Story.open(t, { checkIntervalMs: 0 });
+    await story.makeImmutable();
     await story.load();
     const old = story.stored;
     story.third.powerOff();
@@ -90,6 +91,7 @@ test.serial(
     await story.load({ replicaCount: 3 });
     await story.fleet.pass(3000);
     story.change();
+    await story.makeImmutable();
     await story.load({ keepDeleted: true });
     await story.expect(t);
   },

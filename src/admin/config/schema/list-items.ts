@@ -28,12 +28,6 @@ export function splitMount(text: string): readonly [path: string, ...settings: s
     const rule = `has the setting ${secret[1] ?? ''}, but the settings of a store hold no secret: name its variable or file in credentials=`;
     throw malformed(text.slice(0, secret.index), rule);
   }
-  // It would become a part of the path, or of the setting before it.
-  if (text.includes(',protectHidden='))
-    throw malformed(
-      text,
-      'has the setting protectHidden, which was removed in 0.9.0: leave it out',
-    );
   for (const [, name = ''] of [path, ...settings].join(' ').matchAll(/,([A-Za-z]+)=/g)) {
     const meant = nearest(name, SETTING_NAMES);
     if (meant !== undefined) {

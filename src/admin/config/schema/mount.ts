@@ -10,7 +10,6 @@ import {
 import { kindOf, refusalOf, respelled, STORE_KINDS } from '../../../stores/table.ts';
 import type { MountSettings } from '../../../stores/mounts.ts';
 import { PATH_MAX_BYTES, splitPath } from '../../../stores/path.ts';
-import { isThrough, THROUGH_RULE } from '../../../stores/retired-settings.ts';
 import { hasSecret, SECRET_IN_PATH } from '../../../stores/secret-text.ts';
 
 export const MOUNT_PATHS = anyOf(STORE_KINDS.map(({ form }) => form));
@@ -62,9 +61,7 @@ function typeOf(name: string): z.ZodType {
   if (forms.some((form) => 'pattern' in form)) return z.string({ error });
   const values = [...new Set(forms.flatMap((form) => ('values' in form ? form.values : [])))];
   if (values.length === 0) return z.boolean({ error });
-  return z.literal(values, {
-    error: ({ input }) => (isThrough({ [name]: input }) ? THROUGH_RULE : error),
-  });
+  return z.literal(values, { error });
 }
 
 const settings = Object.fromEntries(

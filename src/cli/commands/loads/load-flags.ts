@@ -75,11 +75,7 @@ export const LOAD_FLAGS: Flags<
   },
   keepDeleted: {
     flags: '--keep-deleted',
-    description: 'keep deleted files, if the path is immutable',
-  },
-  evenPinned: {
-    flags: '--even-pinned',
-    description: 'has no effect: every load drops deleted files, also pinned ones',
+    description: 'keep deleted files; only for an immutable path',
   },
   fileFilterRegex: {
     flags: '--file-filter-regx <regex>',

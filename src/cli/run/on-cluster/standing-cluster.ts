@@ -164,7 +164,7 @@ export class StandingCluster implements Peers {
     const current = await (isLive ? this.#idOf(path, 'current') : this.#currentOf(path, snapshot));
     await this.#named?.requireSame(path, current);
     if (current === undefined) return current;
-    return (await this.#named?.takeCurrent(path)) ?? this.#jobHold.join(path, current);
+    return this.#named ? this.#named.takeCurrent(path) : this.#jobHold.join(path, current);
   }
 
   /** The snapshots are asked for last, because a publisher may end meanwhile. */

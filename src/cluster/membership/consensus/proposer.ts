@@ -63,11 +63,9 @@ export class Proposer {
 
   constructor(options: ProposerOptions) {
     this.#options = options;
-    const { propose, proposeInFormat } = options.calls;
-    const take = (command: Command, format: number): Promise<CommandResult> =>
-      this.#propose(redated(command, options.clock.wallMs()), format);
-    propose.handle((command) => take(command, PREVIOUS_RELEASE.format));
-    proposeInFormat.handle(({ command, format }) => take(command, format));
+    options.calls.proposeInFormat.handle(({ command, format }) =>
+      this.#propose(redated(command, options.clock.wallMs()), format),
+    );
   }
 
   /**

@@ -46,6 +46,7 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly partialListing?: boolean;
   readonly bandwidthBps?: number;
   readonly batchSize?: number;
+  /** Only in the jobs and schedules of earlier releases. `apply` treats it as they do. */
   readonly evenPinned?: boolean;
   readonly keepDeleted?: boolean;
   /** The load ends before it replaces or removes a fully cached loaded file. From cluster format 11 on. */

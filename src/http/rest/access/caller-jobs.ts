@@ -261,7 +261,6 @@ function mayLoadMissing({ caller }: Use, { snapshot }: JobSpec): (path: string) 
 export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   const roots = rootsOf(spec);
   for (const path of roots) (spec.ifMissing ? requireUse : requireLoad)(use.caller, path);
-  if (spec.evenPinned) requireAdmin(use, 'load with evenPinned');
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.
   const limit = await use.links.limit(spec.index ? undefined : roots);
@@ -291,6 +290,7 @@ export function shownSpec({
   indexWithin: _index,
   hasOneCopy: _one,
   sparesCached: _spares,
+  evenPinned: _evenPinned,
   ...spec
 }: JobSpec): JobSpec {
   return spec;

@@ -16,6 +16,8 @@ import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts'
 import { formatExactSize } from '../../../base/units.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
+import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
+import { cited, shell } from '../../../base/text/shell.ts';
 
 const PREFLIGHT_TIMEOUT_MS = 5000;
 const INDEX_TIMEOUT_MS = 15_000;
@@ -26,7 +28,7 @@ export interface PreflightOptions {
   readonly clock: Clock;
   /** Whether a rule forbids caching the path. */
   readonly isSkipped: (path: string) => boolean;
-  readonly rules: KnowsLive;
+  readonly rules: KnowsLive & Pick<RulesInForce, 'explicitFreshnessOf'>;
   /** Whether the caches have a file at or below the path. */
   readonly isCached: (path: string) => Promise<boolean>;
   readonly limits: { readonly throttlePatienceMs: number };
@@ -61,6 +63,21 @@ export class JobPreflight {
    * @returns the spec with the version of its index file, or with `reload` if only that can bring the store's files.
    */
   async check(spec: JobSpec, events?: PreflightEvents): Promise<JobSpec> {
+    if (!spec.keepDeleted) return this.checkRun(spec, events);
+    const requireImmutable = (path: string): void => {
+      if (this.#options.rules.explicitFreshnessOf(path) === 'immutable') return;
+      const remedy = cited(shell`ringload cache rule ${path} --freshness immutable`);
+      const message = `load ${path}: --keep-deleted needs an immutable path, because readers of any other path lose the files that the store deletes. Leave it out, or first run ${remedy}`;
+      throw new RingloadError('conflict', message);
+    };
+    if (!spec.index) for (const path of spec.paths ?? [spec.path]) requireImmutable(path);
+    const checked = await this.checkRun(spec, events);
+    await this.checkIndex(checked, requireImmutable);
+    return checked;
+  }
+
+  /** As {@link check}, for a run of a schedule. One with `keepDeleted` goes on, whatever the freshness of its paths. */
+  async checkRun(spec: JobSpec, events?: PreflightEvents): Promise<JobSpec> {
     const { stores, segmentMaxBytes, clock, limits } = this.#options;
     await this.#options.untilFounded();
     const store = stores.storeOf(spec.path);

@@ -120,7 +120,6 @@ const NOT_WITH_FROM = [
   'reload',
   'keep',
   'keepDeleted',
-  'evenPinned',
 ] as const satisfies readonly SpecField[];
 
 /** An import makes a snapshot, and loads only what is missing anyway. */
@@ -168,7 +167,6 @@ function givenIn(input: Input, isAlluxio: boolean): Given {
 const ONE_PATH_RULE = 'does not go with snapshot, which is of one path';
 const EXCLUSIVE = [
   ['skipIfExists', 'reload'],
-  ['keepDeleted', 'evenPinned'],
   ['fit', 'snapshot'],
   ['fit', 'metadataOnly'],
   ['snapshot', 'metadataOnly'],

@@ -155,8 +155,9 @@ const LOAD_FIELDS = {
     .describe(
       'a job preempts one with a lower priority if all slots are in use, and gets a larger share of the bandwidth',
     ),
-  keepDeleted: mode.describe('files that the store has deleted stay in the caches'),
-  evenPinned: mode.describe('has no effect: every load removes deleted files, also pinned ones'),
+  keepDeleted: mode.describe(
+    'files that the store has deleted stay in the caches; only for paths with the freshness `immutable`',
+  ),
   fit: z
     .union([flag, size], 'must be true, or a size above 0')
     .refine((fit) => fit !== 0, 'must be true, or a size above 0')

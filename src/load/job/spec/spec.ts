@@ -42,7 +42,6 @@ export const jobSpec = named('JobSpec', {
   verify: described(flag, 'every segment is checked after the load, and loaded if it is missing'),
   partialListing: described(flag, 'the total stays unknown until the listing ends'),
   keepDeleted: optional(yes),
-  evenPinned: optional(yes),
   fit: optional(either(yes, count), 'a number is the most bytes of all copies of the part'),
   snapshot: optional(yes),
   keepSnapshots: optional(count),
@@ -86,6 +85,8 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly hasOneCopy?: true;
   /** Only in jobs of earlier releases, and without effect. Clients neither send nor see it. */
   readonly sparesCached?: boolean;
+  /** Only in jobs and schedules of earlier releases. Clients neither send nor see it. */
+  readonly evenPinned?: true;
   /** See `cluster/state/snapshots/directory-owners.ts`. A job or a schedule does not have it. */
   readonly asOwner?: true;
   /** See `withRemembered`. A job or a schedule does not have it. */

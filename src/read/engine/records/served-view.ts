@@ -16,14 +16,10 @@ import { haveSeriesMoved } from '../../../cluster/state/snapshots/snapshot-ids.t
 import type { ServedRecords } from './served-records.ts';
 import { SnapshotSets } from '../../../cluster/state/snapshots/snapshot-sets.ts';
 import { shownBy, type SnapshotSet } from '../../../cluster/state/snapshots/snapshot-record.ts';
-import { DATA_SETS_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { RootSnapshots } from '../../../cache/index/root-entries.ts';
 import { DigestSum, digestOf } from '../../../cache/digest.ts';
 
-type Viewed = Pick<
-  ClusterState,
-  'format' | 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'
->;
+type Viewed = Pick<ClusterState, 'epoch' | 'rules' | 'lastFree' | 'snapshots' | 'loadMarks'>;
 
 export interface ServedViewOptions {
   readonly self: PeerId;
@@ -57,13 +53,12 @@ export class ServedView {
     hasGap = false,
   ): void {
     const { self, served, enterView, onFreshness } = this.#options;
-    const { format, epoch, rules, lastFree, snapshots, loadMarks } = state;
+    const { epoch, rules, lastFree, snapshots, loadMarks } = state;
     const seen = this.#seen;
     const isSame = seen?.epoch === epoch && seen.rules === rules && seen.lastFree === lastFree;
-    const hasSameData =
-      seen?.snapshots === snapshots && seen.loadMarks === loadMarks && seen.format === format;
+    const hasSameData = seen?.snapshots === snapshots && seen.loadMarks === loadMarks;
     if (isSame && hasSameData && seen.mounts === mounts && !hasGap) return;
-    this.#seen = { format, epoch, rules, lastFree, snapshots, loadMarks, mounts };
+    this.#seen = { epoch, rules, lastFree, snapshots, loadMarks, mounts };
     const ofMounts = mounts.map(textOf).sort();
     const ofAll = JSON.stringify(ofMounts);
     const ofRules = freshnessIn(state);
@@ -87,13 +82,11 @@ export class ServedView {
     const shown = isAll ? [] : sets.flatMap((it) => served.followRoot(it.root, it.before) ?? []);
     for (const root of seen ? ruled : []) onFreshness(root);
     [this.#ofAll, this.#ofRules, this.#ring] = [ofAll, ofRules, ring];
-    // Peers of 0.8.0 list all roots in these formats, and have to come to the same text.
-    const ofRoots =
-      format < DATA_SETS_FORMAT ? snapshots.values().map(shownBy) : [this.#digest.toString()];
+    const ofRoots = this.#digest.toString();
     const ofPaths = [...rules.values()].map((rule) => JSON.stringify(rule)).sort();
     // A peer that does not know yet that it has missed a load must not respond with its records.
     const missed = loadMarks.map(({ job, pass }) => pass ?? job);
-    enterView(JSON.stringify([epoch, lastFree, ofMounts, ofPaths, ...ofRoots, ...missed]), shown);
+    enterView(JSON.stringify([epoch, lastFree, ofMounts, ofPaths, ofRoots, ...missed]), shown);
   }
 }
 

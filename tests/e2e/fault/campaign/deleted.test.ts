@@ -4,7 +4,7 @@ import type { Peer } from '../../../support/peer-process.ts';
 import { tempFolder, type TempFolder } from '../../../support/temp-folder.ts';
 import { sharedByTests } from '../../../support/shared.ts';
 import { Stage } from '../stage.ts';
-import { ORIGIN, put, remove, load, cached, statusesOf } from '../deleted-files.ts';
+import { ORIGIN, put, remove, load, makeImmutable, cached, statusesOf } from '../deleted-files.ts';
 
 let stage: Stage;
 let folder: TempFolder;
@@ -55,6 +55,7 @@ for (const keepDeleted of [false, true]) {
         for (const key of keys) origin.objects.put(key, sizeBytes);
         await load(stage, ORIGIN + root, { replicas: 1, keepDeleted });
       };
+      if (keepDeleted) await makeImmutable(stage, ORIGIN + root);
       await loadAll(1);
       const leader = await cluster.waitForLeader();
       const absent = cluster.peers.find((peer) => peer !== leader) as Peer;

@@ -3,7 +3,15 @@ import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { cli, somePeer } from '../../fault/commands.ts';
-import { ORIGIN, put, remove, load, cached, statusesOf } from '../../fault/deleted-files.ts';
+import {
+  ORIGIN,
+  put,
+  remove,
+  load,
+  cached,
+  makeImmutable,
+  statusesOf,
+} from '../../fault/deleted-files.ts';
 import { stage, writable } from './cluster.ts';
 import { inCampaign } from '../../../support/campaign.ts';
 
@@ -23,6 +31,7 @@ test.serial('deleted: no door serves or lists it, and plan and report count it',
   remove(stage, 'ds/a', 'ds/sub/c', 'ds-beside');
   const before = await segmentCount();
 
+  await makeImmutable(stage, path);
   t.is((await load(stage, path, { keepDeleted: true })).counters.removedFiles, 0);
   t.regex(
     (await cli(stage, 'load', path, '--plan')).stdout,
@@ -74,6 +83,7 @@ inCampaign('deleted: many go in batches, and a file that stays costs no request'
         ({ operation, query }) => operation === 'list' && query.get('prefix')?.startsWith('many'),
       ).length;
   };
+  await makeImmutable(stage, path);
   const plain = await listsOf({ keepDeleted: true });
   t.true(plain > 0);
   t.is(await listsOf({}), plain);

@@ -79,7 +79,6 @@ inCampaign('access: a schedule has the rights of a load, also in its later runs'
     statusOf(as(name, peer).json('DELETE', `/v1/schedules/${id}`));
   t.is(await statusOf(set('viewer', { path: own.path })), 403);
   t.is(await statusOf(set('trainer', { path: other.path })), 403);
-  t.is(await statusOf(set('trainer', { path: own.path, evenPinned: true })), 403);
   t.is(await statusOf(as('trainer', peer).json('POST', '/v1/cluster/setup', { rules: [] })), 403);
 
   const list = join(folder.path, 'lists', 'scheduled.txt');

@@ -114,29 +114,6 @@ for (const leads of ['released', 'upgraded'] as const) {
   });
 }
 
-test('mixed peers: a store with writes=through is read-only at an upgraded peer, until it is live', async (t) => {
-  await using stage = await Stage.open({ peers: 2, program: releasedProgram(PREVIOUS) });
-  const [released, upgraded] = stage.cluster.peers as [Peer, Peer];
-  const path = `s3://origin/${WRITABLE}`;
-  const access = { endpoint: stage.origin.endpoint, credentials: { kind: 'anonymous' } };
-  await released.api.json('POST', '/v1/mounts', { path, ...access, writes: 'through' });
-  for (const name of ['written', 'replaced']) stage.origin.objects.put(`${WRITABLE}/${name}`, 1);
-  const published = await stage.cluster.submit({ path, snapshot: true, replicas: 2 });
-  await stage.cluster.waitForState(published, 'SUCCEEDED');
-  stage.origin.objects.put(`${WRITABLE}/replaced`, 2);
-  await replace(t, upgraded, DEFAULT_PROGRAM);
-  await stage.restore();
-
-  await write(stage, released, 'written', 2);
-  t.deepEqual([await sizeAt(upgraded, 'written'), await sizeAt(upgraded, 'replaced')], [2, 1]);
-  const remedy = `ringload mount set ${path} writes=live`;
-  await t.throwsAsync(write(stage, upgraded, 'written', 3), { message: new RegExp(remedy) });
-  const env = { RINGLOAD_PEER: new URL(upgraded.restUrl).host };
-  t.like(await runInside([...remedy.split(' ').slice(1), '--force'], { env }), { exitCode: 0 });
-  await write(stage, upgraded, 'written', 3);
-  t.is(await sizeAt(released, 'written'), 3);
-});
-
 test('mixed peers: a guest that is upgraded before any member reads and writes', async (t) => {
   const program = releasedProgram(PREVIOUS);
   await using stage = await Stage.open({ peers: 1, program, mountsAt: writableMounts });
@@ -159,9 +136,8 @@ requires(missingFor(BEFORE_PREVIOUS))(
       env: { ...PATIENT, ...ONE_VOTER },
     });
     const [leader, writer, dead] = stage.cluster.peers as [Peer, Peer, Peer];
-    // The oldest of the three releases has no live stores.
     const access = { endpoint: stage.origin.endpoint, credentials: { kind: 'anonymous' } };
-    const store = { path: `s3://origin/${WRITABLE}`, ...access, writes: 'through' };
+    const store = { path: `s3://origin/${WRITABLE}`, ...access, writes: 'live' };
     await leader.api.json('POST', '/v1/mounts', store);
     await cacheEverywhere(stage, ['file']);
     await replace(t, writer, releasedProgram(PREVIOUS));

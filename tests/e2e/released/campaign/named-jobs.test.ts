@@ -1,4 +1,4 @@
-/** Named jobs during an upgrade: they start in a mixed cluster, and keep their snapshot once all peers can. */
+/** Named jobs during an upgrade: they keep the snapshot that they took at the previous release. */
 import { runInside } from '../../../unit/cli/support/run-inside.ts';
 import { NO_FUSE } from '../../fuse/folder.ts';
 import { openSite, RUN } from '../../fuse/run-site.ts';
@@ -10,7 +10,7 @@ import { replace } from '../upgrade-steps.ts';
 
 const test = requires(NO_FUSE ?? missingFor(PREVIOUS));
 
-test('upgrade: a named job starts at old and new peers, and says when it keeps its snapshot', async (t) => {
+test('upgrade: a named job keeps its snapshot at old and new peers', async (t) => {
   t.timeout(600_000);
   await using site = await openSite();
   const { store } = site;
@@ -31,13 +31,10 @@ test('upgrade: a named job starts at old and new peers, and says when it keeps i
     return job.logs();
   };
   await publish('one');
-  await replace(t, first, DEFAULT_PROGRAM);
-  for (const peer of [first, second])
-    t.regex(await failAt(peer), /warning: job slurm-7 gets the current snapshot [^]*^saw one$/m);
-  await ringload('snapshot', 'list');
-
-  await replace(t, second, DEFAULT_PROGRAM);
-  t.notRegex(await failAt(second), /warning/);
-  await publish('two');
   t.regex(await failAt(first), /^saw one$/m);
+  await publish('two');
+  for (const upgraded of [first, second]) {
+    await replace(t, upgraded, DEFAULT_PROGRAM);
+    for (const peer of [first, second]) t.regex(await failAt(peer), /^saw one$/m);
+  }
 });

@@ -1,8 +1,8 @@
 /**
- * An operator follows "To upgrade" of the changelog word by word, on three peers of the previous release.
+ * An operator upgrades three peers of the previous release, one at a time.
  * A mount of that release reads all the while, and a job of that release trains and saves checkpoints.
  */
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import type { SnapshotList } from '../../../../src/contract/values.ts';
@@ -13,16 +13,15 @@ import { principalOf } from '../../fault/doors.ts';
 import { PATIENT } from '../../fault/members.ts';
 import { Folder, NO_FUSE, ringload } from '../../fuse/folder.ts';
 import { openSite } from '../../fuse/run-site.ts';
-import { missingFor, OLD_MOUNT_ENV, PREVIOUS, releasedProgram } from '../releases.ts';
+import { missingFor, PREVIOUS, releasedProgram } from '../releases.ts';
 import { replace } from '../upgrade-steps.ts';
-import { ChangelogSteps } from './changelog-steps.ts';
 
 const test = requires(NO_FUSE ?? missingFor(PREVIOUS));
 
 /** `main` has the data sets and the prefix `runs`, `out` only output, and `own` is in the peers' configuration. */
 const [MAIN, OUT, OWN] = ['s3://bucket/main', 's3://bucket/out', 's3://bucket/own'];
 /** The files of `main` that readers have to get from the beginning to the end, with their texts. */
-const KEPT = { 'set/a': 'set', 'fixed/a': 'fixed', 'gone/a': 'gone', 'plain/a': 'plain' };
+const KEPT = { 'set/a': 'set', 'plain/a': 'plain' };
 const KEPT_LINES = Object.entries(KEPT).map((entry) => entry.join(' '));
 
 /** Bypasses the page cache. */
@@ -67,7 +66,6 @@ async function openBucket() {
 
 async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
   t.timeout(900_000);
-  const steps = await ChangelogSteps.read();
   const old = releasedProgram(PREVIOUS);
   await using bucket = await openBucket();
   await using site = await openSite();
@@ -85,13 +83,12 @@ async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
     token: 'ops',
     env: {
       ...PATIENT,
-      ...ownStore('writes=through', 'protectHidden=false'),
+      ...ownStore('writes=live'),
       RINGLOAD_CLUSTER_SECRET: 'a-secret-of-the-cluster',
       RINGLOAD_UFS_CHECK_INTERVAL_MS: '',
-      // On a network, the previous release takes writes without a token only with this setting.
       ...(hasTokens
         ? { RINGLOAD_ACCESS_FILE: site.at('access.yaml') }
-        : { RINGLOAD_S3_ANONYMOUS: 'allow' }),
+        : { RINGLOAD_ACCESS_ANONYMOUS_ROLE: 'admin' }),
     },
   });
 
@@ -105,23 +102,20 @@ async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
     if (code !== 0) throw new Error(`${line}: ${stdout}${stderr}`);
     return stdout;
   };
-  const doStep = (...given: Parameters<typeof steps.take>) => run(steps.take(...given));
 
   // The cluster as its users have left it.
   const SETTINGS = bucket.settings.join(' ');
   for (const [key, text] of Object.entries(KEPT)) await bucket.put(`main/${key}`, text);
   const outputs = { runs: 'main/runs', out: 'out', own: 'own' };
   for (const key of Object.values(outputs)) await bucket.put(`${key}/log`, '');
-  for (const store of [MAIN, OUT])
-    await run(`ringload mount add ${store} ${SETTINGS} writes=through`);
+  await run(`ringload mount add ${MAIN} ${SETTINGS}`);
+  for (const store of [`${MAIN}/runs`, OUT])
+    await run(`ringload mount add ${store} ${SETTINGS} writes=live`);
   await run(`ringload load ${MAIN}/set --snapshot --replicas 2`, 'ann');
-  await run(`ringload load ${MAIN}/set --every 1h`, 'ann');
-  await run(`ringload load ${MAIN}/fixed ${MAIN}/gone ${MAIN}/plain --replicas 2`);
+  await run(`ringload load ${MAIN}/plain --replicas 2`);
   await bucket.put('main/set/a', 'unpublished');
-  await bucket.put('main/gone/b', 'another file');
-  await rm(bucket.fileOf('main/gone/a'));
 
-  const oldEnv = { ...envOf('bob'), ...OLD_MOUNT_ENV };
+  const oldEnv = envOf('bob');
   await using mount = await Folder.mount(RINGLOAD_PEER, MAIN, [], { program, env: oldEnv });
   const reader = mount.sh(READER, { deadlineS: 800 });
   reader.catch(() => undefined);
@@ -143,36 +137,17 @@ async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
     await cluster.waitFor(hasSaved, `checkpoints ${when}`, 120_000);
     if (job.exit) throw new Error(`the job has ended ${when}: ${job.logs()}`);
   };
-  const restartEach = async (settings: Record<string, string>, when: string): Promise<void> => {
-    for (const peer of cluster.peers) {
-      peer.settings = { ...peer.settings, ...settings };
-      await replace(t, peer, program);
-      const isSynced = async () => (await fetch(`${peer.restUrl}/readyz?synced=true`)).ok;
-      await cluster.waitFor(isSynced, 'the peer to catch up');
-      await untilTrained(`${when} at peer ${peer.index}`);
-    }
-  };
   await untilTrained('before the upgrade');
 
-  t.is((await doStep(1, /mount list/)).match(/writes=through/g)?.length, 3);
-  await doStep(1, /mount set .* writes=live/, { STORE: OUT });
-  await doStep(1, /mount add/, { PREFIX: `${MAIN}/runs`, SETTINGS });
-  await doStep(1, /writes=refused/, { STORE: MAIN });
-  await restartEach(ownStore('writes=live'), 'after step 1');
-
-  await doStep(2, /--snapshot/, { PATH: `${MAIN}/fixed` });
-  await doStep(2, /cache pin/, { PATH: `${MAIN}/gone` });
-  await bucket.put('main/fixed/a', 'changed after the publication');
-
-  t.regex(await doStep(3, /job list/), /1h .*main\/set/);
-  await doStep(3, /unschedule/, { PATH: `${MAIN}/set` });
-
   program = DEFAULT_PROGRAM;
-  const [, role = ''] = steps.take(5, /^access\.anonymousRole: /).split(': ');
-  await restartEach(hasTokens ? {} : { RINGLOAD_ACCESS_ANONYMOUS_ROLE: role }, 'after step 5');
+  for (const peer of cluster.peers) {
+    await replace(t, peer, program);
+    const isSynced = async () => (await fetch(`${peer.restUrl}/readyz?synced=true`)).ok;
+    await cluster.waitFor(isSynced, 'the peer to catch up');
+    await untilTrained(`after the upgrade of peer ${peer.index}`);
+  }
 
   await using newMount = await Folder.mount(RINGLOAD_PEER, MAIN, [], { env: envOf('bob') });
-  // Checks run only in the new cluster format, so the cluster has switched when this file follows.
   await bucket.put('main/follows/a', 'loaded');
   await run(`ringload load ${MAIN}/follows`);
   await bucket.put('main/follows/a', 'replaced');
@@ -183,7 +158,7 @@ async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
   await cluster.waitFor(follows, 'a listing to find the change');
   for (const key of Object.keys(KEPT)) await attempt(`ringload ls ${MAIN}/${dirname(key)}`);
   t.deepEqual((await newMount.sh(READ)).trim().split('\n'), KEPT_LINES);
-  await untilTrained('in the new format');
+  await untilTrained('after the upgrade');
 
   await Promise.all([site.touch('stop'), mount.sh('touch "$T/stop"')]);
   t.is((await job.exited).code, 0, job.logs());
@@ -197,25 +172,14 @@ async function follow(t: ExecutionContext, hasTokens: boolean): Promise<void> {
       t.regex(await textOf(`step-${step}`), new RegExp(`^${step}\n[^]*\n3000\n$`));
   }
 
-  const owners = await doStep(8, /snapshot list/);
-  const handOver = steps.take(8, /hand-over/, { PATH: `${MAIN}/set`, USER: 'bob' });
-  const publish = `ringload load ${MAIN}/set --snapshot`;
-  if (hasTokens) {
-    t.regex(owners, /\bann\b/);
-    t.regex((await attempt(publish, 'bob')).stderr, /only its owner/);
-    await run(handOver);
-  }
-  await run(publish, 'bob');
+  await run(`ringload load ${MAIN}/set --snapshot`, 'ann');
   const { snapshots } = JSON.parse(
     await run(`ringload snapshot list ${MAIN}/set --json`),
   ) as SnapshotList;
   t.is(snapshots.length, 2);
 
-  const doctor = await attempt(steps.take(9, /doctor/));
+  const doctor = await attempt('ringload doctor');
   t.is(doctor.code, 0, doctor.stdout);
-  t.regex(doctor.stdout, /main\/gone/);
-  t.notRegex(doctor.stdout, /writes=through/);
-  t.deepEqual(steps.left, []);
 }
 
 test('to upgrade: a cluster with tokens', (t) => follow(t, true));

@@ -12,7 +12,6 @@ import { DEFAULT_PROGRAM } from '../../../support/cluster.ts';
 import type { Peer } from '../../../support/peer-process.ts';
 import { requires } from '../../../support/requires.ts';
 import { tempFolder } from '../../../support/temp-folder.ts';
-import { mountOf, wantNewFormat } from '../new-format.ts';
 import { missingFor, PREVIOUS, releasedProgram } from '../releases.ts';
 import { replace } from '../upgrade-steps.ts';
 import { Ledger, type TeamFiles, versioned } from './ledger.ts';
@@ -40,13 +39,10 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     RINGLOAD_LIVENESS_DOWN_AFTER_MS: 300_000,
     RINGLOAD_RAFT_SNAPSHOT_EVERY_ENTRIES: 20,
   };
-  await using renames = await tempFolder('renames');
-  const mountsAt = (): string[] => [mountOf(renames.path)];
   await using world = await SnapshotStage.open({
     program: released,
     token: 'admin',
     env,
-    mountsAt,
   });
   const { stage, peers } = world;
   const { cluster } = stage;
@@ -71,13 +67,13 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   t.is((await ledger.run('admin', 'cache', 'pin', model.path)).exitCode, 0);
   await ledger.publish(weights, ON_GUEST);
   await ledger.publish(daily, { replicas: 2, every: '3s' });
-  // One team owns the table and holds its first snapshot, and the other has made the second.
+  // One team owns the table, and holds the first of its two snapshots.
   const older = await ledger.publish(table, { replicas: 2 });
   const hold = { path: table.path, id: older, holder: 'trainer', lease: '1d' };
   await as('vision', peers[0]).json('POST', '/v1/snapshots/hold', hold);
   const good = await ledger.publish(rejected);
   for (const files of [table, rejected]) ledger.change(files);
-  const newer = await ledger.publish({ ...table, team: 'speech' }, { replicas: 2 });
+  const newer = await ledger.publish(table, { replicas: 2 });
   // The rollback pauses this schedule.
   await ledger.publish(rejected, { every: '3s' });
   await ledger.rollBack(rejected, good);
@@ -112,20 +108,19 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
       await cluster.waitFor(() => guest.api.json('GET', `/readyz?path=${path}`), `${path} ${when}`);
     await ledger.expectServed(guest, when, atGuest);
   };
-  let [owned, stranger] = [table, 'speech'];
   const expectAll = async (when: string, words?: string[]): Promise<void> => {
     await expectServed(when);
     t.deepEqual(await ledger.records(), records, when);
     for (const peer of all) {
-      const rollback = as(stranger, peer).json('POST', '/v1/snapshots/rollback', {
+      const rollback = as('speech', peer).json('POST', '/v1/snapshots/rollback', {
         path: table.path,
       });
       t.is(await statusOf(rollback), 403, when);
       t.is(await statusOf(as('speech', peer).readFile(pathOf(daily.keys[0]!))), 403, when);
     }
-    await ledger.rollBack(owned, older, words);
+    await ledger.rollBack(table, older, words);
     for (const peer of all) await ledger.expectServed(peer, `rolled back ${when}`, [table]);
-    await ledger.rollBack(owned, newer);
+    await ledger.rollBack(table, newer);
   };
   /** Both teams read at all peers, and the trainer writes, from its first step to its last. */
   const underReaders = async (story: () => Promise<void>): Promise<void> => {
@@ -152,15 +147,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
     }
     await untilRunFails();
     await ledger.untilWhole(SNAPSHOT_COUNT, 'after the upgrade');
-
-    await wantNewFormat(peers[0], renames.path);
-    await untilRunFails();
-    await ledger.untilWhole(SNAPSHOT_COUNT, 'in the new format');
-    // The directory now belongs to the maker of its current snapshot.
-    [owned, stranger] = [{ ...table, team: 'speech' }, 'vision'];
-    for (const snapshot of records['snapshots'] as { path: string; owner: string }[])
-      if (snapshot.path.startsWith(`${table.path}/`)) snapshot.owner = 'speech';
-    await expectAll('in the new format', []);
+    await expectAll('after the upgrade', []);
   });
   await trainer.expectSaved(t, 'after the upgrade of the peers');
   await trainer.upgrade();
@@ -179,11 +166,6 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   );
 
   await Promise.all(all.map((peer) => peer.kill()));
-  peers[0].program = released;
-  await peers[0].start();
-  await cluster.waitFor(() => peers[0].exit, 'the release to refuse the new format');
-  t.regex(peers[0].logs(), /the cluster uses format|newer version|catalog: its format is/);
-  peers[0].program = DEFAULT_PROGRAM;
   for (const peer of all) await peer.start();
   for (const peer of all) await peer.waitReady();
   await ledger.untilWhole(SNAPSHOT_COUNT, 'after a crash of all peers');
@@ -195,7 +177,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   for (const files of [table, daily]) ledger.change(files);
   stage.calm();
   for (const files of [single, pinned, double]) await ledger.load(files);
-  await ledger.publish(owned, { replicas: 2 });
+  await ledger.publish(table, { replicas: 2 });
   await afterFreshSuccess(stage, daily.path);
   await ledger.notePublication(daily);
   t.is(stage.origin.countOf('get') - fetchedCount, 6, 'the segments that have changed');
@@ -203,7 +185,7 @@ test('upgrade without the store: the snapshots, pins and schedules of two teams,
   t.like(await ledger.currentOf(rejected), { id: good }, 'its schedule stays paused');
   turnStoreOff();
   await expectServed('after new loads');
-  await ledger.rollBack(owned, newer, []);
+  await ledger.rollBack(table, newer, []);
   await ledger.untilWhole(SNAPSHOT_COUNT + 2, 'after new loads');
   for (const peer of all) await ledger.expectServed(peer, 'at the end');
 });

@@ -15,7 +15,6 @@ interface Wish {
 const EXACT = {
   metadataOnly: 'metadataOnly',
   keepDeleted: 'keepDeleted',
-  evenPinned: 'evenPinned',
   fit: 'fit',
   snapshot: 'snapshot',
   ignoreNew: 'ignoreNew',

@@ -211,14 +211,14 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
   const isEmpty = (root: string): boolean =>
     filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
   return {
-    forbidden:
-      (isSnapshot && isOfOthers(model, roots[0]!, by)) || (load['evenPinned'] && by !== 'admin'),
+    forbidden: isSnapshot && isOfOthers(model, roots[0]!, by),
     conflict:
       meetsOtherKind ||
       meetsOtherLayout ||
       (isSnapshot && nests) ||
       (!isSnapshot && !rules.isLive && isInPublished) ||
       (load.every && !isSnapshot && model.asked.hasScheduledSnapshots(roots)) ||
+      (load['keepDeleted'] && roots.some((it) => rules.of(it, 'freshness') !== 'immutable')) ||
       roots.some((it) => rules.of(it, 'freshness') === 'skip'),
     invalid_argument:
       hosts.mayLack(Number(load['replicas']) || 1, load['on'] === LABEL, sinceMs) ||

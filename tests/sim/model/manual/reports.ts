@@ -13,7 +13,6 @@ export interface Spec {
   readonly reload: boolean;
   readonly metadataOnly: boolean;
   readonly keepDeleted?: true | undefined;
-  readonly evenPinned?: true | undefined;
   readonly fit?: true | number | undefined;
   readonly snapshot?: true | undefined;
   readonly keepSnapshots?: number | undefined;

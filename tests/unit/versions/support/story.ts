@@ -118,6 +118,11 @@ export class Story {
     return this.fleet.until('the load', () => this.state.jobs.get(id)?.state === 'SUCCEEDED');
   }
 
+  async makeImmutable(): Promise<void> {
+    const { cache } = this.leader.services!;
+    await this.fleet.settle('a rule', cache.setRule(ROOT, { freshness: 'immutable' }));
+  }
+
   async load(spec?: Partial<JobSpec>): Promise<void> {
     await this.succeeded(await this.submit(spec));
   }

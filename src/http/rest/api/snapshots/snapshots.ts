@@ -310,7 +310,7 @@ async function rollBack(call: Call, root: string, id: string | undefined): Promi
   return shown;
 }
 
-/** @returns only the ids unless a tag ends, since a peer of the previous release may have to repeat the response */
+/** @returns only the ids unless a tag ends, which is also the form of the responses that earlier releases have stored */
 async function remove(
   call: Call,
   root: string,
