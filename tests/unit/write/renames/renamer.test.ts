@@ -262,7 +262,7 @@ test('renames: all peers know of the rename, and have forgotten its target, befo
   };
   const renamer = start(1, {
     queue: { barrier: () => note('barrier') },
-    writes: { add: async (paths) => void (await note(paths.join())) },
+    writes: { add: (paths) => note(paths.join()).then(() => undefined) },
     async *cachedBelow(directory) {
       yield [`${directory}/stale`];
     },
