@@ -182,6 +182,6 @@ test.serial('switches: a few changes among many files cost a few shelves', async
   t.true(joinCount < fileCount, `a join has put ${joinCount}`);
   t.is(foundCountAt(ROOT), fileCount);
   const homeCountOf = (path: string): number =>
-    scene.running.filter((it) => it.services!.records.find(path)).length;
+    scene.running.filter((it) => it.services!.records.findWhole(path)).length;
   t.deepEqual(new Set(PLAIN_PATHS.map(homeCountOf)), new Set([2]));
 });

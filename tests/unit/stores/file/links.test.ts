@@ -159,7 +159,8 @@ test('links: one that changes while it is read never gives out a file outside', 
     }
   })();
   const seen = new Set<string>();
-  for (let i = 0; i < 300; i++) {
+  // The reads may keep in step with the swaps for a while, and so meet only one side.
+  for (let i = 0; i < 300 || !seen.has('inside') || !seen.has('ufs_forbidden'); i++) {
     const text = await mount.textOf('link/f').catch(codeOfError);
     seen.add(text);
   }
