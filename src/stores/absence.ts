@@ -62,21 +62,34 @@ export async function lookUp(list: List, path: string): Promise<Evidence> {
 /** Asks for names below the roots of a listing, those of one root after each other. */
 export class Absences {
   readonly #list: List;
-  #lastRoot: { readonly path: string; readonly hasFiles: Promise<boolean> } | undefined;
+  #lastRoot:
+    | { readonly path: string; readonly evidence: Promise<Evidence | 'emptied'> }
+    | undefined;
 
   constructor(list: List) {
     this.#list = list;
   }
 
-  /** An empty root proves nothing: wrong credentials and a wrong endpoint look the same. */
-  async evidenceOf(path: string, root: string): Promise<Evidence> {
+  /**
+   * `emptied`: the store denies the file, but shows no other one either. That proves nothing, because a wrong endpoint
+   * looks the same.
+   * @param roots above the file, the innermost first. A policy may allow listings only of that one.
+   */
+  async evidenceOf(path: string, ...roots: string[]): Promise<Evidence | 'emptied'> {
     const evidence = await lookUp(this.#list, path);
     if (evidence !== 'absent') return evidence;
-    if (this.#lastRoot?.path !== root) {
-      const first = this.#list({ root, limit: 1, namesUnlisted: true });
-      const hasFiles = first.then((page) => !!page && (page.objects.length > 0 || !page.done));
-      this.#lastRoot = { path: root, hasFiles };
+    const [root = path] = roots;
+    if (this.#lastRoot?.path !== root)
+      this.#lastRoot = { path: root, evidence: this.#below(roots) };
+    return this.#lastRoot.evidence;
+  }
+
+  async #below(roots: readonly string[]): Promise<Evidence | 'emptied'> {
+    for (const root of new Set(roots)) {
+      const page = await this.#list({ root, limit: 1, namesUnlisted: true });
+      if (!page) return 'unproved';
+      if (page.objects.length > 0 || !page.done) return 'absent';
     }
-    return (await this.#lastRoot.hasFiles) ? 'absent' : 'unproved';
+    return 'emptied';
   }
 }

@@ -1,14 +1,13 @@
-/** A repository as the routes of the hub see it, and a cached directory as such a repository. */
+/** A repository as the routes of the hub see it, and a loaded directory as such a repository. */
 import { createHash } from 'node:crypto';
 import type { Principal } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { type FileSource, parsedLevel } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
-import { isWhole } from '../../read/engine/permitted-files.ts';
+import { cursorOf } from '../../read/engine/permitted-files.ts';
 import { LivePaths } from '../../stores/live-paths.ts';
 import { pagesOf } from '../../stores/browse.ts';
-import type { UfsObject } from '../../stores/under-store.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
 import type { FileService } from '../../contract/values.ts';
 
@@ -28,11 +27,6 @@ export interface Reader {
   readonly files: FileSource & Pick<FileService, 'list' | 'browse'>;
 }
 
-interface FolderPage {
-  readonly files: readonly Pick<UfsObject, 'path' | 'version' | 'sizeBytes'>[];
-  readonly isWhole: boolean;
-}
-
 export interface OpenRepository extends HubIndex {
   /** Where the caches have the files of this commit. */
   readonly root: string;
@@ -46,49 +40,39 @@ export interface OpenRepository extends HubIndex {
   };
 }
 
-async function* pagesAt(files: Reader['files'], root: string): AsyncGenerator<FolderPage> {
-  const limit = PAGE_MAX_COUNT;
-  const inStore = async (after?: string) => {
-    const asked = { prefix: `${root}/`, delimiter: '', limit, after };
-    const { objects, done } = parsedLevel(await files.browse(asked));
-    return { files: objects, isWhole: true, next: done ? undefined : objects.at(-1)?.path };
-  };
-  for await (const page of pagesOf((after) => files.list({ root, limit, after, check: true }))) {
-    if (new LivePaths(page.liveStores ?? []).has(root)) {
-      yield* pagesOf(inStore);
-      return;
-    }
-    yield { files: page.files, isWhole: isWhole(page) };
-  }
+/** Whether a load has brought a file of the directory, or it lies in a live store. */
+async function isRepository(files: Reader['files'], root: string): Promise<boolean> {
+  for await (const page of pagesOf((after) => files.list({ root, limit: 1, after })))
+    if (page.files.length > 0 || new LivePaths(page.liveStores ?? []).has(root)) return true;
+  return false;
 }
 
 /**
- * A directory has one revision: its commit is made from the names and versions of its cached files, or in a
- * live store of the store's. Undefined if it has none. @throws peer_unreachable if files of it may be missing
+ * A directory has one revision: its commit is made from the names and versions that a listing has in any other
+ * protocol. Undefined if it has none, or is not loaded. @throws as a listing does
  */
 export async function openFolder(
   { files }: Reader,
   { id, revision }: RepositoryName,
   root: string,
 ): Promise<OpenRepository | undefined> {
+  if (!(await isRepository(files, root))) return undefined;
+  const list = async (after?: string) => {
+    const asked = { prefix: `${root}/`, delimiter: '', limit: PAGE_MAX_COUNT, after };
+    const page = parsedLevel(await files.browse(asked));
+    return { ...page, next: page.done ? undefined : cursorOf(page) };
+  };
   const found: HubFile[] = [];
   const hash = createHash('sha1');
-  let isPartial = false;
-  for await (const page of pagesAt(files, root)) {
-    isPartial ||= !page.isWhole;
-    for (const { path, version, sizeBytes } of page.files) {
+  for await (const { objects } of pagesOf(list))
+    for (const { path, version, sizeBytes } of objects) {
       const name = path.slice(root.length + 1);
       if (name === '' || name.endsWith('/')) continue;
       const oid = createHash('sha1').update(version).digest('hex');
       found.push({ path: name, size: sizeBytes, oid, isUnhashed: true, version });
       hash.update(`${name}\0${version}\0`);
     }
-  }
   if (found.length === 0) return undefined;
-  if (isPartial) {
-    const message = `repository ${id}: members do not respond, and may have further files of ${root}`;
-    throw new RingloadError('peer_unreachable', message);
-  }
   const commit = hash.digest('hex');
   if (revision === DEFAULT_REVISION || revision === commit)
     return { id, commit, files: found, root };

@@ -211,7 +211,7 @@ function childOf(object: ShownObject): ChildFile {
 }
 
 /** Whether no file is missing because a member did not respond. */
-export function isWhole({ unanswered, isComplete }: FilePage): boolean {
+function isWhole({ unanswered, isComplete }: FilePage): boolean {
   return unanswered === undefined || isComplete === true;
 }
 

@@ -184,6 +184,7 @@ export class RecordChecker {
       const top = root || stores.mounts.find((mount) => isAtOrBelow(mount, path));
       try {
         const evidence = top ? await absences.evidenceOf(path, top) : 'unproved';
+        if (evidence === 'emptied') return 'unproved';
         return evidence === 'present' ? (objects.get(path) ?? 'unproved') : evidence;
       } catch (thrown) {
         const { code, retryable } = toRingloadError(thrown);

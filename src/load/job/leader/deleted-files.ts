@@ -27,7 +27,7 @@ import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { KeptFiles } from '../../../cluster/state/records/job-record.ts';
 import { Absences } from '../../../stores/absence.ts';
 import { isOwnFile } from '../../../stores/table.ts';
-import { comparePaths } from '../../../stores/path.ts';
+import { comparePaths, mountOf } from '../../../stores/path.ts';
 import type { ListPage, ListRequest, UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { Fifo } from '../fifo.ts';
 import { directoriesOf, rootOf } from '../listing/roots.ts';
@@ -83,6 +83,8 @@ export interface DeletedFilesOptions {
   readonly onRemoved: (count: number) => void;
   /** Called with a file of the load that is missing, and may not be deleted. Its failure ends the work. */
   readonly onUnproved?: (path: string) => Promise<void>;
+  /** The same if the store denies the file, and shows no other one either. */
+  readonly onEmptied?: (path: string) => void;
   readonly attempts: Attempts;
   /** Their abort ends the work. */
   readonly signals: TaskSignals;
@@ -207,28 +209,32 @@ export class DeletedFiles {
   }
 
   async #settleBatch(): Promise<void> {
-    const { caches, holder, onRemoved, roots, signals, isEarly } = this.#options;
+    const { caches, holder, onRemoved, roots, stores, signals, isEarly } = this.#options;
     const waiting = this.#batch.values();
     this.#batch = [];
     this.#found.clear();
     const deleted: CachedFile[] = [];
     const unproved: string[] = [];
+    let denied: string | undefined;
     const work = async (): Promise<void> => {
       for (const file of waiting) {
-        const evidence = await this.#absences.evidenceOf(
-          file.path,
-          rootOf(roots, file.path) ?? file.path,
-        );
+        const root = rootOf(roots, file.path) ?? file.path;
+        const mount = mountOf(file.path, stores.mounts) ?? root;
+        // A store that is a whole scheme has no listing.
+        const above = mount.endsWith('://') ? [] : [mount];
+        const evidence = await this.#absences.evidenceOf(file.path, root, ...above);
+        if (evidence === 'emptied' && this.#isWanted(file)) denied ??= file.path;
         const object = evidence === 'present' ? this.#found.get(file.path) : undefined;
         if (evidence === 'present' && !this.#isReplaced(file, object)) continue;
         if (evidence === 'unproved' && this.#isWanted(file)) unproved.push(file.path);
-        if (evidence === 'unproved') this.#keep(file, 'unsure');
+        if (evidence === 'unproved' || evidence === 'emptied') this.#keep(file, 'unsure');
         else if (this.#isWanted(file)) deleted.push(withoutVersion(file, object?.version));
         else this.#keep(file, 'filtered');
       }
     };
     await Promise.all(Array.from({ length: PARALLEL_COUNT }, work));
     signals.throwIfAborted();
+    if (denied !== undefined) this.#options.onEmptied?.(denied);
     for (const path of unproved) await this.#options.onUnproved?.(path);
     if (deleted.length === 0) return;
     if (isEarly) await caches.retire(deleted.flatMap(versionsOf));

@@ -38,6 +38,7 @@ export function openNames(context: Context, files: () => FileReader): KnownNames
     absentAt: (path, asked) => basis.absentAt(path, asked),
     list: (request, leftOut) => files().listRecords(request, leftOut),
     listAsRead: (request, leftOut) => files().recordsAsRead(request, leftOut),
+    states: local.shared.states,
     mayTell: (path) => files().mayTrustCaches(path),
     changes,
     mayLackWrites: ({ proof }, path) => compat?.isWrittenSince(proof.submittedMs, path) === true,

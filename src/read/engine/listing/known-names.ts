@@ -2,13 +2,16 @@
  * The names of a loaded path, for the time in which its store is away: the files of its last successful
  * load, those that the load left out, and those that the log has as written since (`later-names.ts`).
  * A page is whole, or there is none. So the records on the reachable members have to add up to the load's
- * count, and no write with an unknown result may concern the page.
+ * count, and no write with an unknown result may concern the page. Nor may a file in which this peer has seen the
+ * store differ since.
  *
  * A member that has just fallen silent still counts as reachable. When it fails to list, it is left out
  * for a while and the records are counted again: other members may have copies of all that it has.
  */
 import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
+import type { StoreStates } from '../../../cache/evidence/store-states.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { isMarked } from '../../../cluster/state/records/changes.ts';
 import {
@@ -48,7 +51,8 @@ import type { DirectoryLevel, LevelScan } from '../records/level-scan.ts';
 
 export interface KnownNamesOptions {
   readonly state: () => ClusterState;
-  readonly changes: Pick<ChangesInForce, 'isWrittenSince'>;
+  readonly changes: Pick<ChangesInForce, 'isWrittenSince' | 'numberOf'>;
+  readonly states: Pick<StoreStates, 'isContradicted'>;
   /** Records of the whole cluster below a path, in order, 1,000 at most. */
   readonly list: (request: LevelScan, leftOut?: SkippedMembers) => Promise<FilePage>;
   /** The same for a page that a client is shown. */
@@ -106,7 +110,7 @@ export class KnownNames {
   /** One level of the names, as a store tells it. Undefined: the page might lack names. */
   async browse(request: BrowseRequest): Promise<NameLevel | undefined> {
     const { prefix, delimiter, linksWithin, after = '' } = request;
-    const page = await this.#ifCounted(directoryIn(prefix), async (_, later) => {
+    const page = await this.#ifCounted(directoryIn(prefix), async (load, later) => {
       const list = (asked: ListRequest): Promise<ListPage> =>
         this.#page({ ...asked, limit: request.limit + 1 }, later, {
           prefix,
@@ -129,11 +133,20 @@ export class KnownNames {
       const isOpenMark = later.directories.some(
         (mark) => isMarked(mark, prefix) || isOpen(`${mark.path}/`),
       );
-      const isSure = !unsurePathsOf(later).some(isOpen);
+      const outdated = [...level.objects, ...later.unrecorded].flatMap((file) =>
+        file.path.startsWith(prefix) && this.#isOutdated(file, load) ? file.path : [],
+      );
+      const isSure = ![...unsurePathsOf(later), ...outdated].some(isOpen);
       return isSure && !isOpenMark ? level : undefined;
     });
     if (page) this.#options.onBrowse();
     return page && { ...page, isCached: true };
+  }
+
+  #isOutdated(file: UfsObject & Pick<FileRecord, 'loadNumber'>, load: ProvedRecord): boolean {
+    const { changes, states } = this.#options;
+    const number = Math.max(file.loadNumber ?? load.number, changes.numberOf(file.path));
+    return states.isContradicted(file, number);
   }
 
   /** Whether it is known that there is no file of this name. */

@@ -12,9 +12,16 @@ import type { PeerId } from '../../../base/ids.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import type { StoreStates } from '../../../cache/evidence/store-states.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import { activeJobsAround, isTouchedByLoad } from '../../../cluster/state/records/loaded-paths.ts';
+import {
+  activeJobsAround,
+  isTouchedByLoad,
+  provedLoadOf,
+} from '../../../cluster/state/records/loaded-paths.ts';
 import { pathsUpwards } from '../../../cluster/state/rule-book.ts';
-import { directoryIn, isWithinLimit } from '../../../stores/browse.ts';
+import { directoryIn, groupOf, isWithinLimit } from '../../../stores/browse.ts';
+import { comparePaths } from '../../../stores/path.ts';
+import { laterNamesOf } from '../../../versions/loads/later-names.ts';
+import { cursorOf } from '../permitted-files.ts';
 import type { BrowsedObject, BrowseRequest } from '../../../stores/under-store.ts';
 import type { FilePage, NameLevel, ShownObject } from '../door.ts';
 import type { LevelScan } from '../records/level-scan.ts';
@@ -51,6 +58,8 @@ export interface ServedLevelsOptions extends Pick<RecordSearchOptions, 'guest'> 
   readonly decisionOf: (path: string, record?: FileRecord, more?: FileFacts) => Decision;
 }
 
+type PageRequest = BrowseRequest & Pick<ListedPage, 'mount' | 'horizon' | 'askedMs'>;
+
 export class ServedLevels {
   readonly #options: ServedLevelsOptions;
   /** By directory, whether it had any records. Later loads need not update it: the state has their paths. */
@@ -81,10 +90,7 @@ export class ServedLevels {
     return true;
   }
 
-  async of(
-    page: NameLevel,
-    request: BrowseRequest & Pick<ListedPage, 'mount' | 'horizon' | 'askedMs'>,
-  ): Promise<NameLevel> {
+  async of(page: NameLevel, request: PageRequest): Promise<NameLevel> {
     const { loaded, guest, list, differences, decisionOf, onMixed } = this.#options;
     const isServed = (record: FileRecord): boolean =>
       !isOwnFile(record.path) && decisionOf(record.path, record) === 'serve';
@@ -94,6 +100,7 @@ export class ServedLevels {
     const isLoading = guest && activeJobsAround(loaded(), directoryIn(request.prefix)).length > 0;
     if (isLoading && page.objects.some(({ path }) => !found.records.has(path)))
       found = await recordsOfPage({ list, isExpected, asksRing: true }, page, request);
+    if (found.isRange) this.#noteUnrecorded(page, request);
     const isReplaced = (object: BrowsedObject): boolean => {
       const record = found.records.get(object.path);
       return !!record && !hasSameBytes(record, object) && isServed(record);
@@ -107,6 +114,25 @@ export class ServedLevels {
       found.disputed.delete(path);
     }
     return this.#asRead(page, found);
+  }
+
+  /** Without the store, a listing also has files without a record (`known-names.ts`). This page may contradict them. */
+  #noteUnrecorded(page: NameLevel, request: PageRequest): void {
+    const { loaded, states } = this.#options;
+    const { prefix, after = '', askedMs, horizon } = request;
+    const load = provedLoadOf(loaded(), directoryIn(prefix));
+    const files = load ? laterNamesOf(load, loaded().changes).unrecorded : [];
+    if (files.length === 0) return;
+    const objects = new Map(page.objects.map((object) => [object.path, object]));
+    const [groups, end] = [new Set(page.groups), page.done ? undefined : cursorOf(page)];
+    for (const file of files) {
+      if (!file.path.startsWith(prefix) || !isWithinLimit(file, request)) continue;
+      const name = groupOf(file.path, request) ?? file.path;
+      const isCovered = comparePaths(after, name) < 0 && comparePaths(name, end ?? name) <= 0;
+      const object = objects.get(name);
+      if (isCovered && !groups.has(name) && object?.version !== file.version)
+        states.noteLookup(object ?? file.path, askedMs, horizon);
+    }
   }
 
   /** The files that a read gets without the store. Those about which members differ are left out. */

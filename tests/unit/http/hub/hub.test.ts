@@ -1,6 +1,5 @@
 /** The hub's protocol over directories of a mount; `extended/hub-clients` has real clients. */
 import test from 'ava';
-import { peerId } from '../../../../src/base/ids.ts';
 import { callersWith } from '../rest/access/callers.ts';
 import { fakeRepositories } from './fake-repositories.ts';
 import { TestServer } from '../rest/fake-services.ts';
@@ -80,22 +79,17 @@ test('hub: a token that is limited to a directory reads its own models, and no o
   t.deepEqual(statuses, [200, 403]);
 });
 
-test('hub: a directory is no repository while silent members may have files of it', async (t) => {
+test('hub: a loaded directory has the files of its listing, also one that the store has replaced', async (t) => {
   await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
   const { files } = server.services;
-  files.files.set('s3://b/models/org/name/config.json', { bytes: Buffer.from('{}'), version: '1' });
+  for (const name of ['loaded', 'replaced'])
+    files.files.set(`s3://b/models/org/name/${name}`, { bytes: Buffer.from(name), version: '1' });
   const list = files.list.bind(files);
-  for (const [proof, status] of [
-    [{}, 502],
-    [{ isComplete: true }, 200],
-  ] as const) {
-    files.list = async (request) => ({
-      ...(await list(request)),
-      unanswered: [peerId('p')],
-      ...proof,
-    });
-    t.is((await fetch(`${server.url}/hf/api/models/org/name`)).status, status);
-  }
+  const get = (name: string) => fetch(`${server.url}/hf/org/name/resolve/main/${name}`);
+  files.list = async (request) => ({ files: (await list(request)).files.slice(0, 1) });
+  t.is(await (await get('replaced')).text(), 'replaced');
+  files.list = async () => ({ files: [] });
+  t.false((await get('loaded')).ok, 'nothing of it is loaded');
 });
 
 test('hub: a long tree has pages, with each file and folder once', async (t) => {

@@ -246,8 +246,17 @@ export class FakeFiles implements FileService {
   browse(request: BrowseRequest): Promise<BrowsePage> {
     const objects = [...this.files]
       .sort(([one], [two]) => comparePaths(one, two))
-      .map(([path, { bytes }]) => ({ path, sizeBytes: bytes.length, mtimeMs: 1, version: 'v' }));
-    return browseByList(() => Promise.resolve({ objects, done: true }), request);
+      .map(([path, file]) => ({
+        path,
+        sizeBytes: file.bytes.length,
+        mtimeMs: 1,
+        version: record(path, file).version,
+      }));
+    const behind = (after = '') => objects.filter(({ path }) => comparePaths(after, path) < 0);
+    return browseByList(
+      ({ after }) => Promise.resolve({ objects: behind(after), done: true }),
+      request,
+    );
   }
 
   find(path: string): ReturnType<FileService['find']> {

@@ -1,4 +1,5 @@
 /** After a pass: takes what it has outdated out of the caches, and marks the members that have missed that. */
+import { RingloadError } from '../../../../base/errors.ts';
 import { leaseOf } from '../../protocol.ts';
 import { DeletedFiles } from '../deleted-files.ts';
 import { unprovedError } from '../../snapshots/settled-listing.ts';
@@ -24,6 +25,10 @@ export async function removeDeleted(context: EffectContext): Promise<void> {
         // With failed files no snapshot is made anyway.
         const publishes = start.spec.snapshot && context.run.counters.failedFiles === 0;
         if (publishes && (await isPublished(path))) throw unprovedError(start.spec, path);
+      },
+      onEmptied: (path) => {
+        const message = `the store lacks the loaded file ${path}, and shows no other file either, so the caches keep it: see whether the store has the right endpoint; if its files are gone for good, run 'ringload cache free' on the path`;
+        throw new RingloadError('ufs_not_found', message, { details: { final: true } });
       },
       attempts: context.attempts,
       signals: context.signals,

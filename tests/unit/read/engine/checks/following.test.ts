@@ -142,6 +142,18 @@ test('checks: a listing enters a dropped directory, which an outage then does no
   t.deepEqual([objects.length, groups, isCached], [1, [], true]);
 });
 
+for (const finder of ['listing', 'read'])
+  test(`checks: an outage lists no replaced file whose deletion a ${finder} has shown`, async (t) => {
+    const story = await loaded(t);
+    story.ufs.put(FIRST, Buffer.from('new'));
+    await list(story);
+    story.ufs.delete(FIRST);
+    await story.fleet.pass(2000);
+    await (finder === 'read' ? story.read(story.second) : list(story));
+    story.ufs.isDead = true;
+    await t.throwsAsync(list(story), { code: 'ufs_unavailable' });
+  });
+
 const OUTAGES: Record<string, (story: Story) => void> = {
   'an outage': ({ ufs }) => void (ufs.isDead = true),
   'a refused key': (story) => {
@@ -197,6 +209,22 @@ test('checks: the files of an emptied store are gone for readers, and stay loade
   t.deepEqual(seenIn(story), [], 'a wrong endpoint looks the same, so nothing is unloaded');
   const page = story.second.services!.reader.listRecords({ root: ROOT, limit: 100 });
   t.is((await story.fleet.settle('the records', page)).files.length, PATHS.length);
+});
+
+test('checks: a load of an emptied store fails, and keeps the files until the store shows another one', async (t) => {
+  const story = await loaded(t);
+  const recordCount = async () => {
+    const page = story.second.services!.reader.listRecords({ root: ROOT, limit: 100 });
+    return (await story.fleet.settle('the records', page)).files.length;
+  };
+  for (const path of PATHS) story.ufs.delete(path);
+  const id = await story.submit({ path: MOUNT });
+  await story.fleet.until('its end', () => story.state.jobs.get(id)?.state === 'FAILED');
+  t.regex(story.state.jobs.get(id)!.failure!.message, /shows no other file either/);
+  t.is(await recordCount(), PATHS.length);
+  story.ufs.put(`${MOUNT}/other/a`, Buffer.from('a'));
+  await story.load({ path: MOUNT });
+  t.is(await recordCount(), 0);
 });
 
 test('checks: a store that refuses listings is asked for each file, once in the bound', async (t) => {

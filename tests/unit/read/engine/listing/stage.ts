@@ -78,6 +78,7 @@ export class ListingStage {
       onBrowse: () => undefined,
       ...{ list, clock, state: () => this.current },
       changes: new ChangesInForce('self' as PeerId, this),
+      states: { isContradicted: () => false },
       ranges: noSums,
       absentAt: () => Promise.resolve([]),
       reachable: () => [],
