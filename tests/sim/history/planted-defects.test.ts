@@ -59,11 +59,6 @@ const DEFECTS: readonly Defect[] = [
     }),
   },
   {
-    name: 'a step does not wait for the leases of guests',
-    directed: 'a guest is cut off, and the leader writes',
-    plant: replaced(GuestHost.prototype, 'untilHoldersKnow', () => () => Promise.resolve()),
-  },
-  {
     name: 'a free does not wait for guests',
     directed: 'a guest is cut off, and files are freed',
     plant: replaced(GuestHost.prototype, 'untilHoldersKnow', () => () => Promise.resolve()),

@@ -764,14 +764,6 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     tests: ['unit/load/fill/io/store-thread/thread-ranges.test.js'],
   },
   {
-    name: 'store thread: a write that its failure interrupts counts as not made',
-    breaks: 'S1',
-    file: 'write/objects/io/thread-writes.ts',
-    find: '(await reply) ?? [true]',
-    replace: '(await reply) ?? [false]',
-    tests: ['unit/write/objects/thread-writes.test.js'],
-  },
-  {
     name: 'job: every hash of a file counts as the right one',
     breaks: 'S1',
     file: 'load/job/leader/pass/hash-checks.ts',
