@@ -99,3 +99,14 @@ test('load checker: a served version binds all members, unless a load is running
   checker.load(['f']);
   t.deepEqual([read(0, 3), read(1, 2)], [undefined, undefined]);
 });
+
+test('load checker: a peer that could not tell the log binds nobody, until the next load', (t) => {
+  const { checker, read } = openLoaded();
+  checker.giveUpOrder();
+  checker.check(['f']);
+  t.deepEqual([read(0, 2), read(1, 1)], [undefined, undefined]);
+  checker.load(['f'])('succeeded');
+  checker.of('f').add(3);
+  checker.check(['f']);
+  t.is(read(1, 2), 'a little late');
+});

@@ -124,6 +124,15 @@ export const FOLLOW_STORIES = {
     await it.readEverywhere();
     await readLate(it);
   },
+  'the store changes while a member checks its damaged catalogue': async (it) => {
+    await it.load({ copies: 1 });
+    await it.damage('newest');
+    it.change({ written: 0.5, deleted: 0.5 });
+    for (let count = 0; count < 8; count++) {
+      await it.readEverywhere();
+      await it.scene.sleep(600);
+    }
+  },
   'a member is lost for good': async (it) => {
     await it.strike('kill');
     it.change({ written: 0.5, deleted: 0.5 });

@@ -96,13 +96,16 @@ export class LoadChecker {
   }
 
   /** Call it before the request is sent, and its result with the response. */
-  read(peer: number, key: string): (value: Value, isCutOff: boolean) => void {
+  read(
+    peer: number,
+    key: string,
+  ): (value: Value, isCutOff: boolean, isStoreAway?: boolean) => void {
     const { states, served, isLoaded, loaded } = this.#file(key);
     const isMember = peer < this.#memberCount;
     const [proved, { checked }] = [states.promised, this.#file(key)];
     const seen = Math.max(served.get(peer) ?? 0, isMember ? (served.get('members') ?? 0) : 0);
     const [endedCount, wasMemberAway] = [this.#endedCount, this.isMemberAway];
-    return (value, isCutOff) => {
+    return (value, isCutOff, isStoreAway = false) => {
       const find = (from: number): number => states.find(from, (state) => state === value);
       const holds = (promise: string, from: number): boolean => {
         const message = () =>
@@ -111,9 +114,11 @@ export class LoadChecker {
         return find(from) >= 0;
       };
       if (!holds('one version', 0) || isCutOff || !holds('a load stays true', proved)) return;
-      if (!holds('a little late', checked)) return;
+      // The log has no added files, so without the store a name that the load has not seen may be absent.
+      const mayBeUnknown = isStoreAway && value === ABSENT && !isLoaded;
+      if (!mayBeUnknown && !holds('a little late', checked)) return;
       if (!holds('no way back', seen) || this.#begunCount > endedCount) return;
-      const position = find(Math.max(proved, checked, seen));
+      const position = find(Math.max(proved, mayBeUnknown ? 0 : checked, seen));
       // An unfinished load may not have reached the file.
       const isSurelyLoaded = position <= proved;
       if (!isSurelyLoaded && (wasMemberAway || this.isMemberAway || this.isUnordered(key))) return;

@@ -130,10 +130,11 @@ export class LoadReaders {
 
   /** Call it before the request is sent, and its result with the response. */
   #begin(peer: number, key: string): (value: Value, served: Served) => void {
-    const { checker, judged } = this.#options;
+    const { scene, checker, judged } = this.#options;
+    const beganMs = scene.nowMs();
     const [check, judge] = [checker.read(peer, key), judged.read(peer, key)];
     return (value, served) => {
-      check(value, served.isCutOff);
+      check(value, served.isCutOff, JUDGES_EVIDENCE && judged.judge.isStoreAway(peer, beganMs));
       judge(value, served);
     };
   }
