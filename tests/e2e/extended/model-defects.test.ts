@@ -91,7 +91,7 @@ function plantNewestStart(): () => void {
 
 const DEFECTS: Readonly<Record<string, Defect>> = {
   'the word of a store holds for ever': {
-    breaks: /^1 a reader gets the promised version/,
+    breaks: /^1 recent state/,
     needs: [(step) => step.kind === 'wait' && step.seconds > 60],
     plant: replaced(StoreStates.prototype, 'confirmedMs', () => () => Infinity),
   },

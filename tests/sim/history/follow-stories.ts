@@ -2,7 +2,7 @@
  * Histories with long stretches in which the store changes and clients read, but nobody loads or lists, because
  * either would mend a fault. `follow-judge.ts` judges the answers. Only the simulator has the time for them.
  */
-import { AGE_MAX_MS, BOUND_MS, RETURN_NOTICED_MS } from '../../support/history/follow-judge.ts';
+import { BOUND_MS, RETURN_NOTICED_MS } from '../../support/history/follow-judge.ts';
 import { INNER, OUTER, type Reloads } from '../../support/history/reloads.ts';
 import { readersOf } from '../../support/history/scene.ts';
 import type { SimScene } from './sim-scene.ts';
@@ -10,11 +10,6 @@ import type { SimScene } from './sim-scene.ts';
 /** Until the work that reads and loads have left behind is done. */
 const WINDING_DOWN_MS = 15_000;
 const STEP_COUNT = 16;
-
-async function readLate(it: Reloads): Promise<void> {
-  await it.scene.sleep(AGE_MAX_MS + 1);
-  await it.readEverywhere();
-}
 
 /** Nothing may be away, and the store may not change. @returns the requests that the store has got meanwhile */
 async function requestsOf(scene: SimScene, step: () => Promise<void>): Promise<string[]> {
@@ -66,7 +61,7 @@ function drawStep(it: Reloads, scene: SimScene): Promise<unknown> {
   const weighted: [weight: number, step: () => Promise<unknown>][] = [
     [8, changeAndRead],
     [4, () => scene.sleep(BOUND_MS * it.tally.random.next())],
-    [3, () => readLate(it)],
+    [3, () => it.readLate()],
     [hasQuorum ? 5 : 0, strike],
     [3 * away.length, () => it.bringBack(it.pick(away))],
     [hasQuorum ? 1 : 0, () => strike().then((peer) => it.bringBack(peer))],
@@ -106,15 +101,15 @@ export const FOLLOW_STORIES = {
   'a directory is emptied, and then the store': async (it) => {
     for (const directory of [INNER, OUTER]) {
       it.empty(directory);
-      await readLate(it);
+      await it.readLate();
     }
     it.revert(1);
-    await readLate(it);
+    await it.readLate();
   },
   'the same bytes are written again': async (it) => {
     await it.scene.sleep(1_000);
     it.touch(1);
-    await readLate(it);
+    await it.readLate();
     await it.scene.sleep(WINDING_DOWN_MS);
     await it.withoutStore(() => it.readEverywhere());
   },
@@ -122,7 +117,7 @@ export const FOLLOW_STORIES = {
     await loseRecords(it);
     it.change({ written: 0.5, deleted: 0.5 });
     await it.readEverywhere();
-    await readLate(it);
+    await it.readLate();
   },
   'the store changes while a member checks its damaged catalogue': async (it) => {
     await it.load({ copies: 1 });
@@ -137,7 +132,7 @@ export const FOLLOW_STORIES = {
     await it.strike('kill');
     it.change({ written: 0.5, deleted: 0.5 });
     await it.readEverywhere();
-    await readLate(it);
+    await it.readLate();
   },
   'the store changes while a member is away, and all peers restart': async (it) => {
     const absent = await it.strike('kill');
@@ -152,13 +147,13 @@ export const FOLLOW_STORIES = {
     await it.strike('cut', scene.peerCount);
     for (let count = 0; count < 2; count++) {
       it.change({ written: 0.5, deleted: 0.2 });
-      await readLate(it);
+      await it.readLate();
     }
   },
   'one peer cannot reach the store': async (it, scene) => {
     await cutFromStore(it, scene, async () => {
       it.change({ written: 0.5, deleted: 0.2 });
-      await readLate(it);
+      await it.readLate();
     });
     await it.readEverywhere();
   },
@@ -171,7 +166,7 @@ export const FOLLOW_STORIES = {
   },
   'drawn stretches': async (it, scene) => {
     for (let count = 0; count < STEP_COUNT; count++) await drawStep(it, scene);
-    await readLate(it);
+    await it.readLate();
     it.change({ written: 1 });
     await it.settle();
   },

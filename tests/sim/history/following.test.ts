@@ -1,12 +1,11 @@
 /** Ordinary paths follow their store through long stretches without a load or a listing. */
 import test from 'ava';
 import { sampleOf } from '../../support/depth.ts';
-import { JUDGES_EVIDENCE } from '../../support/history/evidence-switch.ts';
 import { seeds } from '../../support/seed.ts';
 import { FOLLOW_STORY_NAMES } from './follow-stories.ts';
 import { runFollowStory } from './run-history.ts';
 
-for (const story of JUDGES_EVIDENCE ? FOLLOW_STORY_NAMES : []) {
+for (const story of FOLLOW_STORY_NAMES) {
   test.serial(`following: all promises hold when ${story}`, async (t) => {
     t.timeout(600_000);
     for (const seed of seeds(sampleOf(3)))

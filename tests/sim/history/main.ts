@@ -1,6 +1,5 @@
 /** `npm run sim history -- --seeds A..B [--only PATTERN] [--verbose]`: histories in the simulator. */
 import { parseArgs } from 'node:util';
-import { JUDGES_EVIDENCE } from '../../support/history/evidence-switch.ts';
 import { DRAWN_WRITES, matching } from '../../support/history/stories.ts';
 import { parseSeeds } from '../raft/seed-range.ts';
 import { FOLLOW_STORY_NAMES, isFollowStory } from './follow-stories.ts';
@@ -14,7 +13,7 @@ const { values } = parseArgs({
   },
 });
 const { first, last } = parseSeeds(values.seeds);
-const names = matching(values.only, JUDGES_EVIDENCE ? FOLLOW_STORY_NAMES : []);
+const names = matching(values.only, FOLLOW_STORY_NAMES);
 const log = values.verbose ? console.log : undefined;
 const counts: Record<string, number> = {};
 let failedCount = 0;

@@ -96,7 +96,7 @@ export function runFollowStory(
   const scene = new SimScene(seed, { log, isReadOnly: true });
   return simulate(scene, async (tally) => {
     scene.isReadInMainThread = () => tally.random.next() < MAIN_THREAD_SHARE;
-    const reloads = new Reloads(scene, tally, true);
+    const reloads = new Reloads(scene, tally);
     // The load fills a guest that is there. One that comes later borrows its records from the members.
     await scene.addGuests(reloads.pick([0, 1]));
     await reloads.load({ copies: reloads.pick([1, 1, 2]) });

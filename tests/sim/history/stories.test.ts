@@ -3,6 +3,7 @@ import test from 'ava';
 import { SharedRecords } from '../../../src/cache/index/shared-records.ts';
 import { StoreStates } from '../../../src/cache/evidence/store-states.ts';
 import { Differences } from '../../../src/read/engine/checks/differences.ts';
+import { StoreEvidence } from '../../../src/read/engine/checks/store-evidence.ts';
 import { ServedLevels } from '../../../src/read/engine/listing/served-levels.ts';
 import type { NameLevel } from '../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../src/read/engine/range-reader.ts';
@@ -68,6 +69,15 @@ function plantLiveBytes(): () => void {
   return () => undos.forEach((undo) => undo());
 }
 
+/** Each of the two alone would keep an old page out of the log. */
+function plantOldPages(): () => void {
+  const undos = [
+    replaced(Differences.prototype, 'horizonAt', () => () => Infinity)(),
+    replaced(StoreEvidence.prototype, 'ofPage', () => (shown) => Promise.resolve([...shown]))(),
+  ];
+  return () => undos.forEach((undo) => undo());
+}
+
 const TABLE: Story = 'a table is pruned, rebuilt, compacted and appended to';
 
 function plantListing(
@@ -85,14 +95,14 @@ const DEFECTS: readonly Defect[] = [
   {
     name: 'the word of a store holds for ever',
     stories: ['the store changes in an outage, and nobody lists'],
-    breaks: 'a little late',
+    breaks: 'recent state',
     plant: replaced(StoreStates.prototype, 'confirmedMs', () => () => Infinity),
   },
   {
     name: 'a page that is older than a record undoes a load',
-    stories: ['a load overtakes the page of a listing, and that of a round'],
+    stories: ['a load overtakes the page of a listing, and one that a read has caused'],
     breaks: 'loaded stays readable',
-    plant: replaced(Differences.prototype, 'horizonAt', () => () => Infinity),
+    plant: plantOldPages,
   },
   {
     name: 'a missed load puts no record in doubt',
@@ -240,6 +250,8 @@ const VARIANTS: readonly Story[] = [
 /** A check may undo a defect before anybody reads. So these are also played without checks, and find it then. */
 const HEALED_BY_CHECKS: readonly Story[] = [
   'a member misses deletes, and the job expires',
+  'a member returns while another is away',
+  'a guest is cut off from a load, and sleeps through the next',
   'a version returns, and a member has only seen the one in between',
   'damaged catalogues bring back old records',
   'a member misses a stopped load with fewer copies, and an owner dies',

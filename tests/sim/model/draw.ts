@@ -7,7 +7,7 @@
  * - An operation mostly follows the steps without which it would only be refused.
  * - After an operation, people often look at its path in each way.
  */
-import { JUDGES_EVIDENCE } from '../../support/history/evidence-switch.ts';
+import { AGE_MAX_MS } from '../../support/history/follow-judge.ts';
 import { Chance } from '../raft/chance.ts';
 import { StepDrawer, type DrawnKind } from './draw-steps.ts';
 import { drawStretch } from './draw-stretch.ts';
@@ -15,7 +15,6 @@ import { withHandOvers } from './hand-over.ts';
 import { withImports } from './draw-imports.ts';
 import { withNamedJobs } from './named-jobs.ts';
 import { withTags } from './draw-tags.ts';
-import { LATE_MAX_MS } from './manual/checks.ts';
 import { ABSENT, BUCKET, BULK, DIRECTORIES, FILES, isWithin, slotCountOf } from './manual/steps.ts';
 import type { Load, Request, Run, Step, StepOf } from './manual/steps.ts';
 
@@ -77,7 +76,7 @@ export function drawRun(seed: number): Run {
   const steps = [
     ...withLiveWrites(switched, new Chance(seed, 41)),
     ...drawLapse(new Chance(seed, 42)),
-    ...(JUDGES_EVIDENCE ? drawStretch(new Chance(seed, 43)) : []),
+    ...drawStretch(new Chance(seed, 43)),
   ];
   return { seed, hostCount, isVersioned: chance.hit(0.7), steps };
 }
@@ -143,14 +142,14 @@ function drawTrial(chance: Chance, hostCount: number): Step[] {
   ];
 }
 
-/** Whatever the run has loaded changes in the store, and nobody lists it until a round of checks is due. */
+/** Whatever the run has loaded changes in the store, and nobody lists it for a minute. */
 function drawLapse(chance: Chance): Step[] {
   if (!chance.hit(LAPSE_SHARE)) return [];
   const changed = FILES.filter(() => chance.hit(0.5));
   const contents = changed.map((path, at) => [path, chance.hit(0.3) ? ABSENT : 2000 + at] as const);
   return [
     { kind: 'change', contents: Object.fromEntries(contents) },
-    { kind: 'wait', seconds: LATE_MAX_MS / 1000 + 1 },
+    { kind: 'wait', seconds: Math.ceil(AGE_MAX_MS / 1000) },
     { kind: 'read', path: BUCKET, by: 'admin', at: chance.whole(0, 4) },
   ];
 }

@@ -69,7 +69,7 @@ export class FileRequests {
   /** Lists the directory, and reads each name in it and in its oldest snapshot, at one peer after the other. */
   async readAll(caller: Caller, root: string): Promise<void> {
     const [stage, model] = [this.#stage, this.#model];
-    // The listing would hide that no round has checked these.
+    // The listing would mend what a read of these gets wrong.
     for (const { path } of model.filesIn(root).filter((it) => it.outdatedMs > -Infinity))
       await this.#read(caller.at, path);
     const check = beginListing(model, root);

@@ -1,6 +1,11 @@
 /** Holds the reads and listings of a run against `follow-judge.ts`, and the requests to the bucket against their bounds. */
-import { JUDGES_EVIDENCE } from '../../support/history/evidence-switch.ts';
-import { BOUND_MS, FollowJudge, NO_FILE, type State } from '../../support/history/follow-judge.ts';
+import {
+  AGE_MAX_MS,
+  BOUND_MS,
+  FollowJudge,
+  NO_FILE,
+  type State,
+} from '../../support/history/follow-judge.ts';
 import { isRetimed } from './manual/checks.ts';
 import type { Model } from './manual/model.ts';
 import type { Got } from './manual/readers.ts';
@@ -9,20 +14,22 @@ import type { Stage } from './stage.ts';
 
 /** Until the work that reads and loads have left behind is done. */
 const WINDING_DOWN_MS = 15_000;
-const OF_MOUNTS: readonly Step['kind'][] = ['mount', 'switch', 'remount', 'apply'];
+/** These may change the mounts or the leader, after which the listing of an earlier load counts no more. */
+const RESETS: readonly Step['kind'][] = ['mount', 'switch', 'remount', 'apply', 'transfer', 'rest'];
 
 export class Following {
   readonly judge: FollowJudge;
   readonly #stage: Stage;
   readonly #model: Model;
-  /** A change of the mounts makes the peers forget what the store has told them. */
-  #remountedMs = -Infinity;
+  /** When reads have ended. */
+  readonly #readsMs: number[] = [];
+  #resetMs = -Infinity;
 
   constructor(stage: Stage, model: Model) {
     this.#stage = stage;
     this.#model = model;
     this.judge = new FollowJudge(model.nowMs, (promise, isHeld, message) => {
-      if (JUDGES_EVIDENCE && !isHeld) model.require(false, `1 ${promise}`, '', message());
+      if (!isHeld) model.require(false, `1 ${promise}`, '', message());
     });
     model.watchers.add(() => this.#noteExemptions());
   }
@@ -32,7 +39,7 @@ export class Following {
   }
 
   played({ kind }: Step): void {
-    if (OF_MOUNTS.includes(kind)) this.#remountedMs = this.#model.nowMs();
+    if (RESETS.includes(kind)) this.#resetMs = this.#model.nowMs();
     this.#noteExemptions();
   }
 
@@ -46,10 +53,10 @@ export class Following {
     );
     if (typeof got !== 'string' && this.#isStillAt(at, peer))
       answer({ value: got.value, mtimeMs: got.mtimeMs ?? 0 }, got.isCutOff === true);
+    this.#readsMs.push(stage.nowMs());
     const own = requests.filter((it) => it.endsWith(` ${path}`));
     const isOneLookup = own.join() === `stat ${path}`;
     const isAllowed =
-      JUDGES_EVIDENCE &&
       this.#model.isOrdinary(path) &&
       (isRetimed(this.#model, path) || (isOneLookup && !this.#isJustLoaded(path)));
     return [got, own.length > 0 && !isAllowed];
@@ -71,7 +78,7 @@ export class Following {
   /** A cluster that has no work costs the store nothing while nobody reads. */
   async wait(ms: number): Promise<void> {
     const [stage, model] = [this.#stage, this.#model];
-    if (!JUDGES_EVIDENCE || ms <= BOUND_MS) return stage.sleep(ms);
+    if (ms <= BOUND_MS) return stage.sleep(ms);
     const [sinceMs, hadWork] = [model.nowMs(), this.#hasWork()];
     await stage.sleep(WINDING_DOWN_MS);
     const [, requests] = await this.#withRequests(() => stage.sleep(ms - WINDING_DOWN_MS));
@@ -93,11 +100,15 @@ export class Following {
   /** Whether the listing of its load is recent evidence for every peer. A load of an index lists nothing. */
   #isJustLoaded(path: string): boolean {
     const model = this.#model;
-    const { pass } = model.files.get(path)!;
+    const { pass, checkedFromMs } = model.files.get(path)!;
     if (!pass || pass.spec.index) return false;
-    const { sinceMs } = pass;
+    const [{ sinceMs }, recentMs] = [pass, model.nowMs() - AGE_MAX_MS];
+    // A page does not replace another state that an earlier read has left at the peer.
+    const hasChanged = model.bucket.since(path, recentMs - AGE_MAX_MS).length > 1;
+    if (hasChanged && this.#readsMs.some((ms) => ms > recentMs && ms <= checkedFromMs))
+      return false;
     return (
-      model.nowMs() - sinceMs < BOUND_MS / 2 && model.isCalm(sinceMs) && this.#remountedMs < sinceMs
+      model.nowMs() - sinceMs < BOUND_MS / 2 && model.isCalm(sinceMs) && this.#resetMs < sinceMs
     );
   }
 

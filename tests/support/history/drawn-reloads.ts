@@ -33,7 +33,7 @@ function drawStep(it: Reloads): Promise<unknown> {
     [hasQuorum ? (away.length === 0 ? 10 : 3) : 0, strike],
     [away.length === 0 ? 3 : 0, () => missLoad(it)],
     [5, () => rewrite(it)],
-    [isChecked(it) ? 2 : 0, () => it.outwaitRound().then(() => it.readEverywhere())],
+    [isChecked(it) ? 2 : 0, () => it.readLate()],
     [hasQuorum ? 3 : 0, () => it.damage(it.pick(['newest', 'compacted']), it.pick(standing))],
     [6 * away.length, () => it.bringBack(it.pick(away))],
     [3, () => scene.sleep(1_100).then(() => change(it))],

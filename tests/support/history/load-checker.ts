@@ -3,7 +3,7 @@
  *
  * - After a load has SUCCEEDED, no peer serves a state from before its submit, unless the response says
  *   that the peer is cut off.
- * - The same holds for what a listing or a round of checks has seen.
+ * - The same holds for what a listing has seen.
  * - A peer does not go back behind a state that it has served. No member goes back to a loaded version.
  *   A load replaces a file at one metadata owner after the other, so reads during a load bind nobody,
  *   and reads after an unfinished load bind only their own peer. While a member is away, a read may get the

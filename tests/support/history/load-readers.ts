@@ -1,7 +1,6 @@
 /** Clients that read loaded files whole and in ranges, and hold listings against reads. */
 import { nameOf } from './checker.ts';
 import { ABSENT, type Contents, type Value } from './contents.ts';
-import { JUDGES_EVIDENCE } from './evidence-switch.ts';
 import type { JudgedScene } from './judged-scene.ts';
 import type { LoadChecker } from './load-checker.ts';
 import type { Scene, Served } from './scene.ts';
@@ -99,7 +98,7 @@ export class LoadReaders {
       // A listing may be older than a read. Without the store, it has only what the log knows of a changed file.
       const mayBeOlder = isStoreAway || listed.stamp === earlier.stamp;
       const isChanged = !this.isImmutable && !checker.isUnchanged(key);
-      if (JUDGES_EVIDENCE && isChanged && mayBeOlder && listed.stamp !== got.stamp) continue;
+      if (isChanged && mayBeOlder && listed.stamp !== got.stamp) continue;
       const [shown, read] = [
         `${listed.sizeBytes} ${listed.stamp}`,
         `${got.bytes.length} ${got.stamp}`,
@@ -134,7 +133,7 @@ export class LoadReaders {
     const beganMs = scene.nowMs();
     const [check, judge] = [checker.read(peer, key), judged.read(peer, key)];
     return (value, served) => {
-      check(value, served.isCutOff, JUDGES_EVIDENCE && judged.judge.isStoreAway(peer, beganMs));
+      check(value, served.isCutOff, judged.judge.isStoreAway(peer, beganMs));
       judge(value, served);
     };
   }

@@ -1,4 +1,5 @@
 /** Histories of a read-only store that changes directly: one for each known way to go wrong. */
+import { AGE_MAX_MS } from './follow-judge.ts';
 import { INNER, OUTER, type Reloads, type Rewrite } from './reloads.ts';
 
 type Story = (it: Reloads) => Promise<void>;
@@ -150,7 +151,8 @@ export const RELOAD_STORIES = {
       await it.strike(fault, guest);
       it.change({ written: 1 });
       await it.load({ copies: 2 });
-      if (fault === 'cut') await expectCopy(true);
+      // On an ordinary path, it follows the store by itself.
+      if (fault === 'cut') await (it.isImmutable ? expectCopy(true) : it.readLate());
       await it.bringBack(guest);
       await it.readEverywhere();
     }
@@ -245,8 +247,7 @@ export const RELOAD_STORIES = {
     const absent = await it.strike('kill');
     await watch(it);
     await it.bringBack(absent);
-    await it.outwaitRound();
-    await it.readEverywhere();
+    await it.readLate();
   },
   'a table is pruned, rebuilt, compacted and appended to': async (it) => {
     await it.scene.addGuests(1);
@@ -265,14 +266,16 @@ export const RELOAD_STORIES = {
       await it.list();
       await it.readEverywhere();
     });
-    await it.outwaitRound();
-    await it.readEverywhere();
+    await it.readLate();
     await it.withoutStore(() => it.readEverywhere());
   },
-  'a load overtakes the page of a listing, and that of a round': async (it) => {
+  'a load overtakes the page of a listing, and one that a read has caused': async (it) => {
     await it.load({ copies: 1 });
-    for (const list of [() => it.scene.list(it.pick(it.present), OUTER), () => undefined]) {
-      await it.scene.sleep(3_000);
+    for (const [pauseMs, list] of [
+      [3_000, () => it.scene.list(it.pick(it.present), OUTER)],
+      [AGE_MAX_MS, () => it.scene.read(it.pick(it.present), `${OUTER}/f0`)],
+    ] as const) {
+      await it.scene.sleep(pauseMs);
       const [held, listing] = [it.scene.holdPage?.(), list()];
       const release = await held;
       it.change({ written: 1 });

@@ -2,7 +2,7 @@
 import { randomInt } from '../../../src/base/random.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
 import { ABSENT, Contents } from './contents.ts';
-import { JUDGES_EVIDENCE } from './evidence-switch.ts';
+import { AGE_MAX_MS } from './follow-judge.ts';
 import { JudgedScene } from './judged-scene.ts';
 import { LoadChecker } from './load-checker.ts';
 import { LoadReaders } from './load-readers.ts';
@@ -27,8 +27,6 @@ const KEYS = [
 ];
 /** Beyond the second for which a peer reuses the lookup of a file that is not loaded. */
 const LOOKUP_AGE_MS = 1_200;
-/** A minute, and a second for each of the loaded paths and their pages. */
-const LATE_MAX_MS = 65_000;
 const EVENT_MAX_MS = 10_000;
 const READ_PAUSE_MS = 40;
 
@@ -65,7 +63,6 @@ export class Reloads {
   readonly tally: Tally;
   readonly keyCount = KEYS.length;
   readonly #judged: JudgedScene;
-  readonly #isJudged: boolean;
   readonly #checker: LoadChecker;
   readonly #contents: Contents;
   readonly #readers: LoadReaders;
@@ -83,9 +80,8 @@ export class Reloads {
   /** When the last whole load began. */
   #loadedAtMs = 0;
 
-  constructor(scene: Scene, tally: Tally, isJudged = JUDGES_EVIDENCE) {
-    this.#isJudged = isJudged;
-    this.#judged = new JudgedScene(scene, isJudged ? tally.verdict : () => undefined);
+  constructor(scene: Scene, tally: Tally) {
+    this.#judged = new JudgedScene(scene, tally.verdict);
     this.scene = scene;
     this.tally = tally;
     const checker = (this.#checker = new LoadChecker(scene.peerCount, tally.verdict));
@@ -400,11 +396,11 @@ export class Reloads {
     await this.#readers.check(peer, directory, keysBelow(directory));
   }
 
-  /** The leader checks what nobody lists. It needs all members and the store. */
-  async outwaitRound(): Promise<void> {
-    this.#note('rounds');
-    await this.scene.sleep(LATE_MAX_MS);
-    if (!this.#isJudged) this.#checker.check(KEYS);
+  /** Reads everywhere once no peer may serve what the store has replaced by now. */
+  async readLate(): Promise<void> {
+    this.#note('minutes');
+    await this.scene.sleep(AGE_MAX_MS + 1);
+    await this.readEverywhere();
   }
 
   /** Ends the faults and loads. Every peer then serves what the store has, and none stays cut off. */
@@ -489,7 +485,7 @@ export class Reloads {
 
   /** Under `immutable`, only loads change what peers show, so the order holds. */
   #giveUpOrder(): void {
-    if (this.#isJudged && !this.isImmutable) this.#checker.giveUpOrder();
+    if (!this.isImmutable) this.#checker.giveUpOrder();
   }
 
   #outwaitLookups(sinceMs = this.#changedAtMs): Promise<void> {

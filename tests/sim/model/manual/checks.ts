@@ -1,13 +1,11 @@
 /**
  * An ordinary path shows the store, a little late (`docs/behaviour.md`). A loaded version that the store no
- * longer has may go at any moment, and is gone after a listing or a round of checks.
+ * longer has may go at any moment, and is gone for all peers once one of them has told the log. How old a read
+ * may be, and that no peer goes back, is judged apart from this model, in `../following.ts`.
  */
 import type { File, Model } from './model.ts';
 import { ABSENT, overlaps, type Content } from './steps.ts';
 
-const JUDGES_EVIDENCE = process.env['JUDGES_EVIDENCE'] === '1';
-/** A minute, and a second for each loaded path of a run. */
-export const LATE_MAX_MS = 75_000;
 /** `ufs.metadataMaxAgeMs`, and the way of a response. */
 export const REMEMBERED_MS = 1200;
 /** Until all peers know that the store is back. */
@@ -35,20 +33,20 @@ export function isRetimed({ bucket, files }: Model, path: string): boolean {
   );
 }
 
-/** Takes note of what checks may have done by now, and of what they must have done. */
+/** Takes note of what checks may have done by now. */
 export function weighChecks(model: Model, file: File): void {
-  const [{ bucket, hosts }, nowMs] = [model, model.nowMs()];
+  const nowMs = model.nowMs();
   if (!model.isOrdinary(file.path)) file.checkedFromMs = Infinity;
   else file.checkedFromMs = Math.min(file.checkedFromMs, nowMs);
   if (outdatedOf(model, file).length === 0) return;
   file.outdatedMs = nowMs;
   if (mayBeChecked(model, file.path)) file.versions.add(ABSENT);
-  if (JUDGES_EVIDENCE) return;
-  const ableMs = Math.max(file.checkedFromMs, bucket.awayUntilMs, hosts.unsettledUntilMs);
-  if (ableMs + LATE_MAX_MS < nowMs) dropReplaced(model, file, nowMs - LATE_MAX_MS);
 }
 
-/** A request that began at that time has shown the store's state of the file. Returns whether that binds all peers. */
+/**
+ * A request that began at that time has shown the store's state of the file. Returns whether that binds the other
+ * peers too. It does not without a quorum or the file's home, during a load, or under a freshness rule.
+ */
 export function noteShown(model: Model, file: File, sinceMs: number): boolean {
   const isCalm = model.isCalm(sinceMs) && !model.isStoreAway(sinceMs);
   return (
@@ -59,7 +57,7 @@ export function noteShown(model: Model, file: File, sinceMs: number): boolean {
   );
 }
 
-/** Promise 1: a quiet round writes no log entry. */
+/** Promise 1: only a difference enters the log. */
 export function checkEntered(model: Model, path: string): void {
   const [file, nowMs] = [model.files.get(path), model.nowMs()];
   if (!file || model.rules.isLive) return;
@@ -67,12 +65,12 @@ export function checkEntered(model: Model, path: string): void {
   const hasCause =
     outdatedOf(model, file).length > 0 ||
     file.outdatedMs > sinceMs ||
-    (JUDGES_EVIDENCE && isRetimed(model, path)) ||
+    isRetimed(model, path) ||
     file.touchedMs > nowMs - WRITE_ENTERED_MS ||
     model.hosts.unsettledUntilMs > sinceMs ||
     model.passesOver(path).length > 0 ||
     model.touches.some((it) => it.atMs > sinceMs && overlaps(it.path, path));
-  model.require(hasCause, '1 a quiet round writes no log entry', path, 'it is entered as changed');
+  model.require(hasCause, '1 only a difference enters the log', path, 'it is entered as changed');
 }
 
 /** Drops the versions that the store has not had from that time on. False while a load may bring them back. */

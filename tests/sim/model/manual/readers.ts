@@ -77,7 +77,7 @@ export function causesOfRead(
   };
 }
 
-/** Call it before a read, and the result with what the read has got, and whether the store was asked for the file. */
+/** Call it before a read, and the result with what the read has got, and whether the store was asked more than a loaded file may cost. */
 export function beginRead(
   model: Model,
   path: string,
@@ -105,9 +105,9 @@ export function beginRead(
       mayAskBefore || mayAskStore(model, path, sinceMs) || mayFetch(model, file, sinceMs);
     model.require(
       mayAsk || !isAsked,
-      '1 a loaded file costs the store nothing',
+      '1 a loaded file costs the store little',
       path,
-      'it is asked',
+      'it is asked too much',
     );
     // The file may have changed to the store's version, and then counts as never loaded.
     if (shown.mayBePlain && file.risk && !file.versions.has(got.value)) file.mayBeLost = true;

@@ -103,9 +103,9 @@ export interface AtRest extends Disks {
 /**
  * A promise that is broken, with its number:
  *
- * 1. An ordinary read gets a version that the store had within 75 seconds in which checks could run, and the
- *    store's version after a listing or a load. A snapshot never changes. An unchanged loaded file costs the
- *    store nothing, and a quiet round writes no log entry.
+ * 1. An ordinary read gets a state that the store had within a minute, none older than its peer has shown, and the
+ *    store's after a listing or a load. A snapshot never changes. A read of an unchanged loaded file costs the store
+ *    at most one lookup, and none just after its load. An idle cluster costs nothing. Only a difference enters the log.
  * 2. The bucket changes only while its store is live, and only as somebody has asked.
  * 3. A request that succeeds has had the effect of each of its options, or has said that it does less. A job
  *    has no option that its request lacks. A refusal, a failed load and a failed read have a cause that the
