@@ -1,4 +1,6 @@
-/** What the leader's checks of a loaded path cost, and how late they follow the store. */
+/** What it costs that a loaded path follows its store, and how late readers get a change. */
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ObjectSource, VirtualObject } from '../src/cli/sample/object-set.ts';
@@ -6,16 +8,21 @@ import { NumberedObjects } from '../tests/support/sample-objects.ts';
 import { ask } from './support/ask.ts';
 import { startBucket } from './support/bucket.ts';
 import { numberOf } from './support/flags.ts';
-import { loadOn, restUrlOf, s3UrlOf, startCluster } from './support/peers.ts';
+import { loadOn, mountFolder, s3UrlOf, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 import { ownCpuSeconds, untilAtRest } from './support/usage.ts';
 import { runWrkOnObjects, WRK_EXCEPTION } from './support/wrk.ts';
 
-export const question = 'What does a round of checks cost, and does it slow reads down?';
+export const question = 'What does it cost to follow the store, and how late is a change?';
 export const exceptions = [WRK_EXCEPTION];
 
-const PAGE_COUNT = 1000;
 const READS = { roundCount: 3, seconds: 4, connectionCount: 16, fileMaxCount: 10_000 };
+const SIZE_BYTES = 64;
+const READER_COUNT = 14;
+/** A prime, so that the readers meet every file before any of them again. */
+const STRIDE = 15_485_863;
+/** While the path is busy, each kind of reader takes so many files a second. */
+const BUSY_COUNT = 50;
 const keyOf = (number: number): string =>
   `o${String(number).padStart(NumberedObjects.DIGITS, '0')}`;
 
@@ -25,92 +32,148 @@ export async function run(args: readonly string[]): Promise<void> {
     options: {
       objects: { type: 'string', default: '100000' },
       peers: { type: 'string', default: '1' },
+      'latency-ms': { type: 'string', default: '100' },
+      'idle-s': { type: 'string', default: '130' },
+      rows: { type: 'string', default: 'late,idle,cold,warm' },
     },
   });
   const count = numberOf('objects', values.objects);
-  const numbered = new NumberedObjects({ prefix: 'o', count, sizeBytes: 64 });
-  let replacedFrom = keyOf(count);
-  const current = (it: VirtualObject) => (it.key < replacedFrom ? it : { ...it, version: 2 });
+  const rows = values.rows.split(',');
+  const numbered = new NumberedObjects({ prefix: 'o', count, sizeBytes: SIZE_BYTES });
+  const replaced = new Set<string>();
+  const current = (it: VirtualObject): VirtualObject =>
+    replaced.has(it.key) ? { ...it, version: 2, sizeBytes: 2 * SIZE_BYTES } : it;
   const objects: ObjectSource = {
     find: (key) => [numbered.find(key) ?? []].flat().map(current)[0],
     following: (after) => numbered.following(after).map(current),
   };
-  await using store = await startBucket({ bucket: 'bench', objects });
+  let [latencyMs, lookupCount] = [0, 0];
+  await using store = await startBucket({
+    bucket: 'bench',
+    objects,
+    intercept: async (request, proceed) => {
+      lookupCount += Number(request.method === 'HEAD');
+      if (latencyMs > 0) await sleep(latencyMs);
+      return proceed();
+    },
+  });
   await using cluster = await startCluster({
     peers: numberOf('peers', values.peers),
     mounts: [store.mount],
     cacheCapacity: `${Math.ceil(1 + count / 100_000)}GiB`,
-    env: { RINGLOAD_UFS_CHECK_INTERVAL_MS: 0 },
   });
-  let leader = await cluster.waitForLeader();
-  const pids = () => cluster.peers.map(({ pid }) => pid);
-  const metric = async (name: string): Promise<number> => {
-    const lines = String(await ask(`${restUrlOf(leader)}/metrics`)).split('\n');
-    const own = lines.filter((line) => line.startsWith(`ringload_${name}_total`));
-    return own.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
+  let peer = await cluster.waitForLeader();
+  const pids = (): number[] => cluster.peers.map(({ pid }) => pid);
+  const restart = async (settings: Record<string, string> = {}): Promise<void> => {
+    for (const each of cluster.peers) {
+      each.settings = settings;
+      await each.restart('stop');
+    }
+    peer = await cluster.waitForLeader();
+    await untilAtRest(pids());
   };
-  /** Replaces the files from this one on. A client that lists it begins a round. */
-  const replaceFrom = async (number: number): Promise<void> => {
-    replacedFrom = keyOf(number);
-    await ask(`${s3UrlOf(leader)}/bench?list-type=2&prefix=${replacedFrom}`);
+  let position = 0;
+  const nextKey = (): string => keyOf((position = (position + STRIDE) % count));
+  const sizeAt = (url: string) => async (key: string) => (await ask(`${url}/bench/${key}`)).length;
+  /** The result gives the time and the requests since this call. */
+  const watch = (): (() => Figure[]) => {
+    const [beganMs, { requestCount }, before] = [performance.now(), store.totals(), lookupCount];
+    return () => [
+      ['seconds', (performance.now() - beganMs) / 1000, 1],
+      ['listings', store.totals().requestCount - requestCount - (lookupCount - before), 0],
+      ['lookups', lookupCount - before, 0],
+    ];
   };
-  const reads = async (title: string): Promise<void> => {
+
+  /** Each reader has read its file just before that is replaced, which is the worst moment. */
+  const late = async (): Promise<void> => {
+    const guest = await cluster.addGuest();
+    await using folder = await mountFolder(peer, 's3://bench');
+    const readers = {
+      member: sizeAt(s3UrlOf(peer)),
+      guest: sizeAt(s3UrlOf(guest)),
+      mount: async (key: string): Promise<number> => {
+        await using file = await open(join(folder.path, key));
+        return (await file.readFile()).length;
+      },
+    };
+    const figures = watch();
+    const follow = async ([name, sizeOf]: [string, (key: string) => Promise<number>]) => {
+      const key = nextKey();
+      await sizeOf(key);
+      const beganMs = performance.now();
+      replaced.add(key);
+      while ((await sizeOf(key)) === SIZE_BYTES)
+        await Promise.all([
+          sleep(1000),
+          ...Array.from({ length: BUSY_COUNT }, () => sizeOf(nextKey())),
+        ]);
+      return [`a change at a ${name}, seconds`, (performance.now() - beganMs) / 1000, 1] as Figure;
+    };
+    const lateness = await Promise.all(Object.entries(readers).map(follow));
+    printFigures('a path that is read at a member, a guest and a mount', [
+      [...lateness, ...figures()],
+    ]);
+    if (rows.includes('idle')) await idle();
+    await guest.stop();
+  };
+  const idle = async (): Promise<void> => {
+    await sleep(5000);
+    const figures = watch();
+    await sleep(1000 * numberOf('idle-s', values['idle-s']));
+    printFigures('a path that nobody reads', [figures()]);
+  };
+  /** It has full speed from the first second in which no reader has waited for the store. */
+  const cold = async (): Promise<void> => {
+    await restart();
+    const sizeOf = sizeAt(s3UrlOf(peer));
+    const state = { isOver: false, readCount: 0 };
+    const figures = watch();
+    const reading = Array.from({ length: READER_COUNT }, async () => {
+      for (; !state.isOver; state.readCount++) await sizeOf(nextKey());
+    });
+    let untilThen: Figure[];
+    let [lookupsBefore, readsBefore] = [0, 0];
+    do {
+      [untilThen, lookupsBefore, readsBefore] = [figures(), lookupCount, state.readCount];
+      await sleep(1000);
+    } while (lookupCount > lookupsBefore || state.readCount === readsBefore);
+    state.isOver = true;
+    await Promise.all(reading);
+    const rate: Figure = ['reads/s from then on', state.readCount - readsBefore, 0];
+    printFigures('the first epoch after a pause, until it has full speed', [[...untilThen, rate]]);
+  };
+  const warm = async (title: string, settings?: Record<string, string>): Promise<void> => {
+    await restart(settings);
     const rounds: Figure[][] = [];
-    while (rounds.length < READS.roundCount) {
-      const [cpu, { requestCount: before }] = [await ownCpuSeconds(pids()), store.totals()];
-      const { requestCount, seconds, p99Ms } = await runWrkOnObjects({
+    while (rounds.length <= READS.roundCount) {
+      const cpu = await ownCpuSeconds(pids());
+      const { requestCount, seconds } = await runWrkOnObjects({
         ...READS,
-        endpoint: s3UrlOf(leader),
+        endpoint: s3UrlOf(peer),
         firstTarget: `/bench/${keyOf(0)}`,
-        count: Math.min(count - 3, READS.fileMaxCount),
+        count: Math.min(count, READS.fileMaxCount),
       });
       rounds.push([
         ['reads/s', requestCount / seconds, 0],
         ['CPU us/read', (1e6 * ((await ownCpuSeconds(pids())) - cpu)) / requestCount, 1],
-        ['p99 ms', p99Ms, 1],
-        ['requests/s to the store', (store.totals().requestCount - before) / seconds, 2],
       ]);
     }
-    printFigures(title, rounds);
-  };
-  const round = async (title: string, from: number, isOver: () => Promise<boolean>) => {
-    const [cpu, { requestCount }] = [await ownCpuSeconds(pids()), store.totals()];
-    const beganMs = performance.now();
-    await replaceFrom(from);
-    while (!(await isOver())) await sleep(500);
-    const seconds = (performance.now() - beganMs) / 1000;
-    await untilAtRest(pids());
-    const figures: Figure[] = [
-      ['seconds', seconds, 1],
-      ['requests', store.totals().requestCount - requestCount, 0],
-      ["peers' CPU seconds, until they rest", (await ownCpuSeconds(pids())) - cpu, 1],
-    ];
-    printFigures(title, [figures]);
+    printFigures(title, rounds.slice(1));
   };
 
-  await loadOn(leader, { path: 's3://bench' });
+  await loadOn(peer, { path: 's3://bench' });
   await untilAtRest(pids());
-  await reads('reads, to warm up');
-  await reads('reads without a round');
-  await replaceFrom(count - 1);
-  await reads('reads during a round with the default budget');
-
-  for (const peer of cluster.peers) {
-    peer.settings = { RINGLOAD_UFS_CHECKS_PER_SECOND: '10000' };
-    await peer.restart('stop');
+  latencyMs = numberOf('latency-ms', values['latency-ms']);
+  if (rows.includes('late')) await late();
+  else if (rows.includes('idle')) await idle();
+  replaced.clear();
+  if (rows.includes('cold')) await cold();
+  if (rows.includes('warm')) {
+    await warm('warm reads');
+    await warm('warm reads without checks', { RINGLOAD_UFS_CHECK_INTERVAL_MS: '0' });
   }
-  leader = await cluster.waitForLeader();
-  await untilAtRest(pids());
-  const quietRounds = ['the first quiet round of a new leader', 'a later quiet round'];
-  for (const [at, title] of quietRounds.entries()) {
-    const checkCount = (await metric('store_checks')) + (count - 3) / PAGE_COUNT;
-    const isOver = async () => (await metric('store_checks')) >= checkCount;
-    await round(`${title}, without a budget`, count - 2 - at, isOver);
-  }
-  await round(
-    'a round after every file was replaced',
-    0,
-    async () => (await metric('store_changes')) >= count - 1,
+  console.log(
+    `\n${hostLine()}\n${count} objects, ${values.peers} peers, a store of ${latencyMs} ms`,
   );
-  console.log(`\n${hostLine()}\n${count} objects, ${values.peers} peers`);
 }
