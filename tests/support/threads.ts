@@ -10,7 +10,7 @@ import { fileHandlers } from '../../src/peer/ports/file-calls.ts';
 import { systemClock } from '../../src/peer/system.ts';
 import { handleSources, type MainSources } from '../../src/peer/ports/source-calls.ts';
 import type { FileSource } from '../../src/read/engine/door.ts';
-import type { MarkedFile } from '../../src/read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../src/read/engine/records/store-lookups.ts';
 import type { RangeRequest } from '../../src/stores/range-reads.ts';
 import type { UnderStores } from '../../src/stores/under-store.ts';
 import { portRules } from '../../src/http/server.ts';

@@ -147,10 +147,10 @@ export class StoreStates {
     this.#note(this.#state, { askedMs, use: 'shown', horizon });
   }
 
-  /** A client is told that there is no such file, by an answer that proves nothing for later ones. */
-  noteAbsent(path: string): void {
+  /** A client is told that there is no such file, because a page lacks it. */
+  noteAbsent(path: string, askedMs: number): void {
     writeState(this.#state, 0, path);
-    this.#note(this.#state, { askedMs: NEVER, use: 'shown' });
+    this.notePage(this.#state, askedMs, 'shown', path);
   }
 
   /** @param near a path of the page, or its directory */

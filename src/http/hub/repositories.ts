@@ -19,7 +19,7 @@ import { RingloadError, toRingloadError, type ErrorCode } from '../../base/error
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import { isCorrupt, type FileRecord } from '../../cache/file-catalog.ts';
 import type { FileSource } from '../../read/engine/door.ts';
-import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../read/engine/records/store-lookups.ts';
 import type { Revisions } from '../../read/engine/records/revisions.ts';
 import {
   DEFAULT_REVISION,

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Principal } from '../../read/rights/principal.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { type FileSource, parsedLevel } from '../../read/engine/door.ts';
-import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../read/engine/records/store-lookups.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import { cursorOf } from '../../read/engine/permitted-files.ts';
 import { LivePaths } from '../../stores/live-paths.ts';

@@ -1,7 +1,7 @@
 /** What all routes of the hub share: the caller, the repository that the URL names, and the form of errors. */
 import { NOBODY } from '../../read/rights/principal.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
-import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../read/engine/records/store-lookups.ts';
 import { DEFAULT_REVISION, PREFIXED_TYPES } from '../../stores/hub/kind.ts';
 import type { HubFile } from '../../stores/repository-index.ts';
 import type { HttpContext, HttpDeps } from '../rest/context.ts';

@@ -10,7 +10,7 @@ import type {
   FoundResponder,
   StoreFacts,
 } from '../../read/engine/door.ts';
-import type { MarkedFile } from '../../read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../read/engine/records/store-lookups.ts';
 import type { ListingRequest } from '../../read/engine/permitted-files.ts';
 import type { RequestHead } from '../../read/read-plan.ts';
 import { mayUse, NOBODY, type Principal } from '../../read/rights/principal.ts';

@@ -21,9 +21,14 @@ import type { OpenedVersion } from '../../base/http/opened-version.ts';
 import type { Checked } from '../../base/model/checked.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { DescribedFile, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
-import type { BrowsedObject, BrowsePage, BrowseRequest } from '../../stores/under-store.ts';
+import type {
+  BrowsedObject,
+  BrowsePage,
+  BrowseRequest,
+  ObjectPart,
+} from '../../stores/under-store.ts';
 import type { FixedFields, PlannedHead } from '../read-plan.ts';
-import type { FileFinder, MarkedFile } from './records/file-finder.ts';
+import type { MarkedFile } from './records/store-lookups.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { Wanted } from './records/wanted.ts';
 import type { LookupBy } from '../../base/http/lookup-by.ts';
@@ -85,7 +90,14 @@ export interface FoundResponder {
 }
 
 /** What only the under store knows of a version. */
-export type StoreFacts = Pick<FileFinder, 'attributesAtStore' | 'partAtStore'>;
+export interface StoreFacts {
+  /** Both as `FileFinder` has them. */
+  attributesAtStore(found: MarkedFile): Promise<ObjectAttributes | undefined>;
+  partAtStore(
+    file: Pick<FileRecord, 'path' | 'version'>,
+    partNumber: number,
+  ): Promise<ObjectPart | 'whole' | undefined>;
+}
 
 export interface FoundForThread {
   readonly found: MarkedFile;

@@ -25,7 +25,8 @@ import {
   type OpenRange,
 } from './door.ts';
 import type { Wanted } from './records/wanted.ts';
-import { FileFinder, type FileFinderOptions, type MarkedFile } from './records/file-finder.ts';
+import { FileFinder, type FileFinderOptions } from './records/file-finder.ts';
+import type { MarkedFile } from './records/store-lookups.ts';
 import { findOpened } from './records/opened-files.ts';
 import { RangeReader, type Loss, type RangeWatch } from './range-reader.ts';
 import { RangeBody } from './sources/range-pieces.ts';

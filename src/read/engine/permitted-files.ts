@@ -28,7 +28,7 @@ import type {
   NameSource,
   OpenRange,
 } from './door.ts';
-import type { MarkedFile } from './records/file-finder.ts';
+import type { MarkedFile } from './records/store-lookups.ts';
 import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { checkedOfAll, type Checked } from '../../base/model/checked.ts';
 import { withMarkerAttributes } from './records/markers.ts';

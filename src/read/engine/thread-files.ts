@@ -48,7 +48,7 @@ import {
 } from './door.ts';
 import { FirstTry, type FirstTryOptions } from './first-try.ts';
 import type { RangeReader } from './range-reader.ts';
-import type { MarkedFile } from './records/file-finder.ts';
+import type { MarkedFile } from './records/store-lookups.ts';
 import {
   asUntested,
   FileBody,

@@ -42,7 +42,7 @@ import {
   type NameLevel,
 } from '../engine/door.ts';
 import type { Wanted } from '../engine/records/wanted.ts';
-import type { MarkedFile } from '../engine/records/file-finder.ts';
+import type { MarkedFile } from '../engine/records/store-lookups.ts';
 import type { LevelScan } from '../engine/records/level-scan.ts';
 import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';

@@ -4,7 +4,7 @@ import { watchCutOff } from '../../../src/base/http/cut-off.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { SharedRecords, type FoundRecord } from '../../../src/cache/index/shared-records.ts';
 import type { WantedPart, OpenRange } from '../../../src/read/engine/door.ts';
-import type { MarkedFile } from '../../../src/read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../../src/read/engine/records/store-lookups.ts';
 import { ANYONE } from '../../../src/read/rights/principal.ts';
 import { readRange } from '../../support/read-range.ts';
 import type { Services } from './sim-process.ts';

@@ -16,7 +16,7 @@ import type {
   StoreFacts,
 } from '../../../read/engine/door.ts';
 import { type LookupBy, lookupByIn, maxAgeMsIn } from '../../../base/http/lookup-by.ts';
-import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../../read/engine/records/store-lookups.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
 import { hubErrorFields, whileUnreachable } from '../../hub/errors.ts';

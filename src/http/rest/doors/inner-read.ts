@@ -10,7 +10,7 @@ import {
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { rangeOf, type FileRequest, type FileResponse } from '../../../read/engine/door.ts';
 import type { GatheredRange, WantedRange } from '../../../read/engine/gatherer.ts';
-import type { MarkedFile } from '../../../read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../../read/engine/records/store-lookups.ts';
 import type { FileRead, InnerRequest } from '../../../read/read-plan.ts';
 
 export interface InnerEngine {

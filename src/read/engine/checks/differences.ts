@@ -127,7 +127,7 @@ export class Differences {
 
   /** A lookup has found other bytes. Never rejects. @param afterChange the log had this change before it */
   inLookup(difference: Difference, afterChange: number): Promise<void> {
-    return this.#forClient(async () => void (await this.#enter([difference], afterChange)));
+    return this.#forClient(() => this.#enter([difference], afterChange));
   }
 
   /** @throws no_leader */
@@ -149,7 +149,7 @@ export class Differences {
     return proved;
   }
 
-  async #forClient(work: () => Promise<void>): Promise<void> {
+  async #forClient(work: () => Promise<unknown>): Promise<void> {
     const { hasQuorum, clock } = this.#options;
     if (this.#overdueCount > 0 || !hasQuorum()) return;
     const ended = Promise.allSettled([work()]);

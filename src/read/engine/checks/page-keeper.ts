@@ -8,7 +8,6 @@ import type { Clock, Timer } from '../../../base/clock.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { MIB } from '../../../base/units.ts';
 import { hasName, statePageOf, type FileState } from '../../../cache/evidence/state-page.ts';
-import type { ListingKeeper } from '../../../load/job/leader/job-lister.ts';
 import { mountOf } from '../../../stores/path.ts';
 import type { StoreReach } from '../../../stores/reach.ts';
 import { kindOf } from '../../../stores/table.ts';
@@ -62,7 +61,7 @@ interface KeptPage {
   readonly life: { readonly boundMs: number };
 }
 
-export class PageKeeper implements ListingKeeper {
+export class PageKeeper {
   readonly #options: PageKeeperOptions;
   readonly #listings = new BoundedMap<string, PathListing>(LISTING_MAX_COUNT);
   /** In the order of their arrival. */
@@ -104,7 +103,8 @@ export class PageKeeper implements ListingKeeper {
     return { states, ageMs: clock.nowMs() - page.askedMs };
   }
 
-  ofLoad(): ReturnType<ListingKeeper['ofLoad']> {
+  /** As the lister of a load wants it. */
+  ofLoad(): (files: readonly FileState[], after: string | undefined, askedMs: number) => void {
     const { intervalMs } = this.#options;
     const life = { boundMs: intervalMs };
     let fileCount = 0;

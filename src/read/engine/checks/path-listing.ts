@@ -101,7 +101,7 @@ export class PathListing {
   }
 
   #spansSince(sinceMs: number): readonly Span[] {
-    return (this.#spans = this.#spans.filter((it) => it.fetching ?? it.askedMs >= sinceMs));
+    return (this.#spans = this.#spans.filter((it) => !!it.fetching || it.askedMs >= sinceMs));
   }
 
   #hasRoom(fileCount: number): boolean {

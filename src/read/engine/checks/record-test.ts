@@ -42,22 +42,22 @@ export class RecordTest {
   }
 
   /**
-   * The store's file, if that has other bytes or a later time. Undefined: the record may be served.
+   * The store's file if that has other bytes or a later time, and else the record itself.
    * @param share of the bound within which the store has to have been asked
    * @throws ufs_not_found, and ufs_* for a file that the store refuses or has contradicted
    */
-  async objectInPlaceOf(record: FileRecord, share: number): Promise<UfsObject | undefined> {
+  async stateOf(record: FileRecord, share: number): Promise<UfsObject> {
     const { states, pages, differences, reach } = this.#options;
     const { path, loadNumber = 0 } = record;
-    if (states.validMs(record, share) > 0 || !differences.follows(path)) return undefined;
+    if (states.validMs(record, share) > 0 || !differences.follows(path)) return record;
     if (!reach.isOut(path) && !states.isContradicted(record, loadNumber)) {
       await pages.fetch(path, share);
-      if (states.validMs(record, share) > 0) return undefined;
+      if (states.validMs(record, share) > 0) return record;
     }
     return reach.isOut(path) ? this.#untested(record, 'store') : this.#byName(record, share);
   }
 
-  async #byName(record: FileRecord, share: number): Promise<UfsObject | undefined> {
+  async #byName(record: FileRecord, share: number): Promise<UfsObject> {
     const { states, differences, reach, lastChange, metadataMaxAgeMs = 0 } = this.#options;
     const { path, version } = record;
     const boundMs = share * (states.bounds.borderOf(path).boundMs ?? 0);
@@ -75,40 +75,41 @@ export class RecordTest {
       return this.#withoutObject(record, toRingloadError(thrown), isAsked);
     }
     if (!object) return this.#untested(record, 'store');
-    if (hasLostValidator(version, object.version)) return undefined;
+    if (hasLostValidator(version, object.version)) return record;
     if (isAsked && !hasSameBytes(record, object))
       await differences.inLookup({ record, object }, afterChange);
-    return states.differs(record) || !hasSameBytes(record, object) ? object : undefined;
+    return states.differs(record) || !hasSameBytes(record, object) ? object : record;
   }
 
   async #withoutObject(
     record: FileRecord,
     error: RingloadError,
     isAsked: boolean,
-  ): Promise<undefined> {
+  ): Promise<FileRecord> {
     const { states, differences, reach } = this.#options;
     const { path } = record;
     if (error.code === 'ufs_credentials') return this.#untested(record, 'store');
     if (error.code !== 'ufs_not_found' && error.code !== 'ufs_forbidden')
       return this.#untested(record, 'read');
+    const askedMs = states.stamp();
     const judging = differences.evidence.meaningOf(path, error.code).catch(() => undefined);
     const meaning = (await reach.untilOut(path, judging)) ?? 'present';
-    if (meaning === 'unmounted') return undefined;
+    if (meaning === 'unmounted') return record;
     if (meaning === 'refused') throw error;
     if (meaning !== 'absent') return this.#untested(record, meaning === 'out' ? 'store' : 'read');
-    states.noteAbsent(path);
+    if (error.code === 'ufs_forbidden') states.noteAbsent(path, askedMs);
     if (isAsked) await differences.inRead(record);
     if (error.code === 'ufs_not_found') throw error;
     throw new RingloadError('ufs_not_found', `the store has no object ${path}`);
   }
 
   /** @param scope `store`: so are all its files. @throws ufs_unavailable */
-  #untested(record: FileRecord, scope: 'read' | 'store'): undefined {
+  #untested(record: FileRecord, scope: 'read' | 'store'): FileRecord {
     const { states } = this.#options;
     const { path, loadNumber = 0 } = record;
     const { bounds } = states;
     if (scope === 'store') bounds.setOutUntil(bounds.borderOf(path), states.stamp() + UNTESTED_MS);
-    if (!states.isContradicted(record, loadNumber)) return undefined;
+    if (!states.isContradicted(record, loadNumber)) return record;
     const message = `the store has replaced or deleted the loaded version of ${path}, and cannot be asked now`;
     throw new RingloadError('ufs_unavailable', message);
   }

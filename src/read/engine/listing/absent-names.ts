@@ -4,7 +4,7 @@
  *
  * A page takes the place of the request for one name, and begins so that it covers that name. Absent names pay
  * for it first, and pay more while the pages of their directory are not shared. A page is as good as any other
- * remembered answer of the store: for `maxAgeMs` from its request, and until a change.
+ * remembered answer of the store: for `maxAgeMs` from its request, and until a change or another answer.
  */
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -36,6 +36,8 @@ interface Page {
   readonly after: string;
   /** -Infinity after a change. */
   askedAtMs: number;
+  /** The same moment, as `StoreStates.stamp` has it. */
+  readonly stampMs: number;
   /** Absent while it is fetched. Without `end` it is the last page. */
   listed?: { readonly names: ReadonlySet<string>; readonly end: string | undefined };
   fetching?: Promise<void> | undefined;
@@ -61,16 +63,17 @@ export class AbsentNames {
     const name = path.replace(/\/$/, '');
     const prefix = prefixOf(name);
     const account = this.#accounts.use(prefix);
-    const names =
-      account && this.#applies(name) ? await this.#namesAround(name, account) : undefined;
+    const { states } = this.#options;
+    const page = account && this.#applies(name) ? await this.#pageAround(name, account) : undefined;
+    const names = page?.listed?.names;
     try {
-      if (!names || names.has(path)) {
+      if (!names || names.has(path) || states.differs(path)) {
         const found = await stat();
         // A page saves no request for a name that exists.
         if (account) account.credit = 0;
         return found;
       }
-      this.#options.states.noteAbsent(path);
+      states.noteAbsent(path, page.stampMs);
       const details = { isDirectory: path === name && names.has(`${name}/`) };
       throw new RingloadError('ufs_not_found', `the store has no object ${path}`, {
         details,
@@ -111,7 +114,7 @@ export class AbsentNames {
     );
   }
 
-  async #namesAround(name: string, account: Account): Promise<ReadonlySet<string> | undefined> {
+  async #pageAround(name: string, account: Account): Promise<Page | undefined> {
     const [sinceMs, prefix] = [this.#sinceMs(), prefixOf(name)];
     const mayCover = (page: Page): boolean =>
       !!page.fetching && page.prefix === prefix && comparePaths(page.after, name) < 0;
@@ -123,16 +126,16 @@ export class AbsentNames {
       account.price = Math.min(PRICE.max, 2 * account.price);
       await this.#fetch(name, account);
     }
-    return this.#pageWith(name, sinceMs)?.listed?.names;
+    return this.#pageWith(name, sinceMs);
   }
 
   /** It begins with the earliest page that has covered the name, so that pages soon stop overlapping. */
   #fetch(name: string, account: Account): Promise<void> {
-    const { stores, reach, browse, clock } = this.#options;
+    const { stores, reach, browse, states, clock } = this.#options;
     const prefix = prefixOf(name);
     const old = this.#pages.filter((each) => covers(each, name));
     const [after = justBefore(name)] = old.map((each) => each.after).sort(comparePaths);
-    const page: Page = { prefix, after, askedAtMs: clock.nowMs() };
+    const page: Page = { prefix, after, askedAtMs: clock.nowMs(), stampMs: states.stamp() };
     this.#pages = [...this.#pages.filter((each) => !old.includes(each)), page].slice(
       -PAGE_MAX_COUNT,
     );

@@ -108,7 +108,8 @@ export class ServedLevels {
     if (found.dropped.size === 0 && !page.objects.some(isReplaced))
       return this.#asRead(page, found);
     onMixed();
-    for (const { path } of found.dropped.values()) this.#options.states.noteAbsent(path);
+    for (const { path } of found.dropped.values())
+      this.#options.states.noteAbsent(path, request.askedMs);
     for (const path of await differences.inPage({ ...request, page }, found)) {
       found.records.delete(path);
       found.disputed.delete(path);

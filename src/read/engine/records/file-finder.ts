@@ -34,7 +34,13 @@ import {
   type FileFacts,
 } from '../../../versions/decide.ts';
 import type { WaitMeter } from '../../../base/waits/wait-meter.ts';
-import { asAbsence, StoreLookups, type FoundFile, directoryError } from './store-lookups.ts';
+import {
+  asAbsence,
+  StoreLookups,
+  type FoundFile,
+  type MarkedFile,
+  directoryError,
+} from './store-lookups.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { LookupBy } from '../../../base/http/lookup-by.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
@@ -82,14 +88,6 @@ export interface FileFinderOptions extends RecordSearchOptions {
   readonly pages: Pick<SharedPages, 'fetch' | 'renew'>;
   readonly differences: RecordTestOptions['differences'] &
     Pick<Differences, 'horizonAt' | 'inPage'>;
-}
-
-export interface MarkedFile extends FoundFile {
-  /**
-   * Present if every read of the file is served like this, as long as the mark of the path in
-   * {@link SharedRecords} is the same, and a live store has this version.
-   */
-  readonly mark?: Mark;
 }
 
 interface Lookup extends SearchResult {
@@ -213,16 +211,11 @@ export abstract class FileFinder {
   }
 
   async #tested(record: FileRecord, { wanted, isOwn, mark }: Lookup): Promise<MarkedFile> {
-    const object =
-      wanted.opened === record.version
-        ? undefined
-        : await this.#test.objectInPlaceOf(
-            record,
-            shareFor(record, wanted, this.#options.shared.states.bounds),
-          );
-    const found = object
-      ? this.store.confirmed(object, record)
-      : { ...record, source: 'catalog' as const };
+    const share = shareFor(record, wanted, this.#options.shared.states.bounds);
+    const state =
+      wanted.opened === record.version ? record : await this.#test.stateOf(record, share);
+    const found: FoundFile =
+      state === record ? { ...record, source: 'catalog' } : this.store.confirmed(state, record);
     return withMark(found, found.source === 'catalog' ? isOwn && mark : undefined);
   }
 

@@ -1,5 +1,6 @@
 /** The marker of a directory has the directory's time in its attributes, and no load fetches these. */
-import type { FileFinder, MarkedFile } from './file-finder.ts';
+import type { StoreFacts } from '../door.ts';
+import type { MarkedFile } from './store-lookups.ts';
 
 export function isMarker({ path }: { readonly path: string }): boolean {
   return path.endsWith('/');
@@ -7,7 +8,7 @@ export function isMarker({ path }: { readonly path: string }): boolean {
 
 export async function withMarkerAttributes(
   found: MarkedFile,
-  store: Partial<Pick<FileFinder, 'attributesAtStore'>>,
+  store: Partial<Pick<StoreFacts, 'attributesAtStore'>>,
 ): Promise<MarkedFile> {
   if (found.attributes || !isMarker(found)) return found;
   const attributes = await store.attributesAtStore?.(found);

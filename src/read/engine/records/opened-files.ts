@@ -9,7 +9,8 @@ import { toRingloadError, toWireError, type RingloadError } from '../../../base/
 import type { OpenedVersion } from '../../../base/http/opened-version.ts';
 import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { versionGone } from '../door.ts';
-import type { FileFinder, FileFinderOptions, MarkedFile } from './file-finder.ts';
+import type { FileFinder, FileFinderOptions } from './file-finder.ts';
+import type { MarkedFile } from './store-lookups.ts';
 
 type Finder = Pick<FileFinder, 'findAgain' | 'mayTrustCaches' | 'isLive'>;
 

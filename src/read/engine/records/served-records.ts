@@ -29,7 +29,7 @@ import type { RootSnapshots } from '../../../cache/index/root-entries.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
 import type { SlotSnapshots } from '../../../cache/index/root-slots.ts';
 import type { SnapshotSet } from '../../../cluster/state/snapshots/snapshot-record.ts';
-import type { MarkedFile } from './file-finder.ts';
+import type { MarkedFile } from './store-lookups.ts';
 import type { ChangesInForce } from '../../../versions/changes-in-force.ts';
 import { FIRST_PATH, spanBelow } from '../../../cache/sums/spans.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';

@@ -1,4 +1,5 @@
 /** The ways in which `file-finder.ts` asks the store for a file. `head-cache.ts` remembers the responses. */
+import type { Mark } from '../../../base/collections/change-marks.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
 import { withPart } from '../../../base/model/part.ts';
@@ -13,6 +14,14 @@ export interface FoundFile extends FileRecord {
   readonly source: 'catalog' | 'ufs';
   /** Its store has `writes=live`. */
   readonly isLive?: true;
+}
+
+export interface MarkedFile extends FoundFile {
+  /**
+   * Present if every read of the file is served like this, as long as the mark of the path in
+   * `SharedRecords` is the same, and a live store has this version.
+   */
+  readonly mark?: Mark;
 }
 
 export class StoreLookups {

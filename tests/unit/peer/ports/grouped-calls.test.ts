@@ -6,7 +6,7 @@ import { DEFAULT_TIMERS } from '../../../../src/base/short-timers.ts';
 import { MessageCalls } from '../../../../src/load/fill/io/store-thread/thread-calls.ts';
 import { calledFiles, fileHandlers } from '../../../../src/peer/ports/file-calls.ts';
 import { handleWatch, watchOver } from '../../../../src/peer/ports/watch-calls.ts';
-import type { MarkedFile } from '../../../../src/read/engine/records/file-finder.ts';
+import type { MarkedFile } from '../../../../src/read/engine/records/store-lookups.ts';
 import { holdsTogether } from '../../../../src/read/engine/sources/read-network.ts';
 import type { SegmentSlice } from '../../../../src/read/engine/sources/segment-slice.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';

@@ -41,7 +41,9 @@ const seenIn = ({ state }: Story): string[] =>
 /** Counts the requests to the store from now on. */
 function counting(story: Story) {
   const counts = { list: 0, stat: 0, readRange: 0 };
-  story.onRequest = (name) => void counts[name]++;
+  story.onRequest = (name) => {
+    counts[name]++;
+  };
   return counts;
 }
 

@@ -60,7 +60,8 @@ function open(fileCount: number, { listsByKey = true, isLeaderSilent = false } =
     const untilMs = time.nowMs + ms;
     let position = counts.lookups;
     const reader = async () => {
-      for (; time.nowMs < untilMs; await sleep(clock, pauseMs)) {
+      while (time.nowMs < untilMs) {
+        await sleep(clock, pauseMs);
         const file = files[(position++ * 104_729) % fileCount]!;
         pages.renewDue();
         if (states.validMs(file) === 0) await pages.fetch(file.path, 1);
