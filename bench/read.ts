@@ -10,7 +10,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { formatSegmentRequest } from '../src/load/fill/peers/segment-request.ts';
+import { formatSegmentRequest } from '../src/transfer/peers/segment-request.ts';
 import { type Cluster, DEFAULT_PROGRAM } from '../tests/support/cluster.ts';
 import type { Peer } from '../tests/support/peer-process.ts';
 import { tempFolder } from '../tests/support/temp-folder.ts';

@@ -89,7 +89,7 @@ const FOR_NODE = {
  * lies beside it as `.mjs`, for `npm run trial planted`.
  */
 const TEST_THREADS = [
-  'src/load/fill/io/lanes/lane-worker.ts',
+  'src/transfer/io/lanes/lane-worker.ts',
   'src/peer/host/store-worker.ts',
   'src/peer/ports/data-thread.ts',
   'src/peer/ports/engine-thread.ts',

@@ -7,8 +7,8 @@ import { RingloadError } from '../base/errors.ts';
 import type { PeerId, Term } from '../base/ids.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { presentIds } from '../cluster/state/records/member.ts';
-import type { Bandwidth } from '../load/fill/limits/bandwidth.ts';
-import type { DemandCount } from '../load/fill/limits/demand-count.ts';
+import type { Bandwidth } from '../transfer/limits/bandwidth.ts';
+import type { DemandCount } from '../transfer/limits/demand-count.ts';
 import {
   LEASE_DEADLINE_MS,
   LEASE_FORESIGHT_MS,

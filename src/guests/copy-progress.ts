@@ -14,7 +14,7 @@ import { repeat, type Clock, type Timer } from '../base/clock.ts';
 import { RingloadError } from '../base/errors.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import type { SegmentKey } from '../cache/segment-cache.ts';
-import type { SegmentLoader } from '../load/fill/segment-loader.ts';
+import type { SegmentLoader } from '../transfer/segment-loader.ts';
 import { SourceChoice } from '../base/calls/source-choice.ts';
 import { shortTimers } from '../base/short-timers.ts';
 

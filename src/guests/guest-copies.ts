@@ -13,15 +13,15 @@ import { withoutSlow, type Owners } from '../base/model/placement.ts';
 import { unlessAborted, type StopSignal } from '../base/stop-signal.ts';
 import type { FileRecord } from '../cache/file-catalog.ts';
 import { segmentName } from '../cache/segment-cache.ts';
-import { isOwnFault } from '../load/fill/peers/copy-route.ts';
-import type { SegmentLoader } from '../load/fill/segment-loader.ts';
+import { isOwnFault } from '../transfer/peers/copy-route.ts';
+import type { SegmentLoader } from '../transfer/segment-loader.ts';
 import { fillOf, keyOf, type SegmentSlice } from '../read/engine/sources/segment-slice.ts';
 import { TURN_MAX_MS, type CopyCalls, type Turn } from './copy-calls.ts';
 import type { RingCopies } from './ring-copies.ts';
 import type { OtherGuests } from './other-guests.ts';
 import type { CopyProgress, Failures } from './copy-progress.ts';
-import { LARGE_MIN_BYTES, type SegmentCopier } from '../load/fill/copier.ts';
-import type { LoadRequest } from '../load/fill/load-request.ts';
+import { LARGE_MIN_BYTES, type SegmentCopier } from '../transfer/copier.ts';
+import type { LoadRequest } from '../transfer/load-request.ts';
 
 /** The longest time that a reader waits for a turn at another guest. */
 const READER_TURN_MS = 200;

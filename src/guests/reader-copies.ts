@@ -1,7 +1,7 @@
 /** Copies what a guest's readers ask for into its cache, unless the cache would decline the segment. */
 import { RingloadError } from '../base/errors.ts';
 import type { SegmentCache } from '../cache/segment-cache.ts';
-import type { SegmentLoader } from '../load/fill/segment-loader.ts';
+import type { SegmentLoader } from '../transfer/segment-loader.ts';
 import { type SegmentSlice, fillOf } from '../read/engine/sources/segment-slice.ts';
 import type { GuestCopies } from './guest-copies.ts';
 

@@ -19,7 +19,7 @@ import {
   type HashedSegments,
 } from '../cache/segment-cache.ts';
 import { SpanList, nameAfter, spansOf } from '../cache/sums/spans.ts';
-import type { SegmentCopier } from '../load/fill/copier.ts';
+import type { SegmentCopier } from '../transfer/copier.ts';
 import type { CopyShelf } from '../versions/copies/copy-shelf.ts';
 import { hashesIn } from '../versions/sums/shelf-sum.ts';
 import type { GuestCopies, WantedSegment } from './guest-copies.ts';

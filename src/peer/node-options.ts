@@ -5,7 +5,7 @@ import type { Environment } from '../admin/config/sources/text-sources.ts';
 import type { Metrics } from '../admin/obs/metrics.ts';
 import type { MountConfig } from '../stores/mounts.ts';
 import type { Reloads } from './reloads.ts';
-import type { PeerTimeouts } from '../load/fill/io/data-endpoint.ts';
+import type { PeerTimeouts } from '../transfer/io/data-endpoint.ts';
 import type { Closer } from './closer.ts';
 import type { DescriptorShares } from './ports/descriptor-shares.ts';
 

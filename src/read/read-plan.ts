@@ -17,8 +17,8 @@ import {
   type HeldSegment,
   type PlacedSegment,
 } from '../cache/segment-cache.ts';
-import type { PieceFlow } from '../load/fill/pieces.ts';
-import type { SegmentRequest } from '../load/fill/peers/segment-request.ts';
+import type { PieceFlow } from '../transfer/pieces.ts';
+import type { SegmentRequest } from '../transfer/peers/segment-request.ts';
 
 /** The header fields that all responses of one door for one record have, or their lines. None tells a length. */
 export type FixedFields = readonly Field[] | string;

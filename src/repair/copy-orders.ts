@@ -11,8 +11,8 @@ import type { Logger } from '../base/logger.ts';
 import { isDiskFull } from '../base/model/reports/disk-shortage.ts';
 import { StopController, type StopSignal } from '../base/stop-signal.ts';
 import { segmentKeyOf, segmentLengthOf, type SegmentKey } from '../cache/segment-cache.ts';
-import type { SegmentCopier } from '../load/fill/copier.ts';
-import type { Loaded, LoadRequest } from '../load/fill/load-request.ts';
+import type { SegmentCopier } from '../transfer/copier.ts';
+import type { Loaded, LoadRequest } from '../transfer/load-request.ts';
 import type { CopyOrder, CopyResult, FileSegments, Results } from './repair-network.ts';
 import type { FileRef } from '../cache/file-catalog.ts';
 

@@ -1,6 +1,6 @@
 /** The members that a loader copies from, as a test sets them. */
-import type { CopySources } from '../../src/load/fill/peers/copy-sources.ts';
-import type { SegmentLoader } from '../../src/load/fill/segment-loader.ts';
+import type { CopySources } from '../../src/transfer/peers/copy-sources.ts';
+import type { SegmentLoader } from '../../src/transfer/segment-loader.ts';
 
 export class SetSources implements Pick<CopySources, keyof CopySources> {
   draining: readonly string[] = [];

@@ -1,5 +1,5 @@
 import type { Clock } from '../../src/base/clock.ts';
-import { RequestControl } from '../../src/load/fill/control/request-control.ts';
+import { RequestControl } from '../../src/transfer/control/request-control.ts';
 import { systemClock } from '../../src/peer/system.ts';
 
 /** The controllers of a peer without settings. */

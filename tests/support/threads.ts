@@ -2,9 +2,9 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { silentLogger } from '../../src/base/logger.ts';
-import type { ThreadCalls } from '../../src/load/fill/io/store-thread/thread-calls.ts';
-import { acceptPorts } from '../../src/load/fill/io/store-thread/store-ports.ts';
-import { handleRanges } from '../../src/load/fill/io/store-thread/thread-ranges.ts';
+import type { ThreadCalls } from '../../src/transfer/io/store-thread/thread-calls.ts';
+import { acceptPorts } from '../../src/transfer/io/store-thread/store-ports.ts';
+import { handleRanges } from '../../src/transfer/io/store-thread/thread-ranges.ts';
 import type { PortRole } from '../../src/http/rest/context.ts';
 import { fileHandlers } from '../../src/peer/ports/file-calls.ts';
 import { systemClock } from '../../src/peer/system.ts';

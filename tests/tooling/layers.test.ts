@@ -36,7 +36,7 @@ const PLANTED: readonly Planted[] = [
   ['coordination', 'type load/job'],
   ['coordination', 'value load/job', 'layer-coordination-types-only'],
   ['versions', 'type read/engine', 'layer-versions'],
-  ['load/fill/io', 'value ring', 'layer-load'],
+  ['transfer/io', 'value ring', 'layer-transfer'],
   ['repair/verify', 'type load/job'],
   ['repair/verify', 'value load/job', 'layer-repair-types-only'],
   ['http/rest', 'value load/job/spec'],
@@ -51,8 +51,8 @@ const PLANTED: readonly Planted[] = [
   ['.', 'value raft', 'known-folder'],
 
   // Wings.
-  ['load/job', 'value load/fill'],
-  ['load/fill', 'type load/job', 'wings-load'],
+  ['load/job', 'value transfer'],
+  ['transfer', 'type load/job', 'layer-transfer'],
   ['cluster/state', 'value cluster/membership', 'wings-cluster'],
   ['base', 'value base/net', 'wings-base'],
   ['http/s3', 'value http/rest', 'wings-http'],
@@ -67,7 +67,7 @@ const PLANTED: readonly Planted[] = [
   ['admin/mounts', 'value stores/s3', 'io-only-from-wiring'],
   ['load/job/leader/io', 'value cache/io', 'io-of-load'],
   ['fuse', 'value cache/io', 'io-of-fuse'],
-  ['read/server/io', 'value load/fill/io'],
+  ['read/server/io', 'value transfer/io'],
   ['cache/io', 'value cache/io'],
   ['peer', 'value stores/kit'],
 

@@ -4,12 +4,12 @@ import { hostAndPort } from '../../base/text/host-port.ts';
 import type { SharedRecords } from '../../cache/index/shared-records.ts';
 import type { ScanSegment } from '../../cache/segment-cache.ts';
 import { unframeChunks } from '../../http/s3/writes/request-body.ts';
-import { DirectChoice, probeDirectory } from '../../load/fill/io/lanes/direct-choice.ts';
-import { SegmentClient } from '../../load/fill/io/segment-client.ts';
-import { scansOver } from '../../load/fill/io/store-thread/region-reads.ts';
-import type { StoreThreads } from '../../load/fill/io/store-thread/store-threads.ts';
-import { hashInThread } from '../../load/fill/io/store-thread/thread-hashes.ts';
-import { openThreadRange } from '../../load/fill/io/store-thread/thread-ranges.ts';
+import { DirectChoice, probeDirectory } from '../../transfer/io/lanes/direct-choice.ts';
+import { SegmentClient } from '../../transfer/io/segment-client.ts';
+import { scansOver } from '../../transfer/io/store-thread/region-reads.ts';
+import type { StoreThreads } from '../../transfer/io/store-thread/store-threads.ts';
+import { hashInThread } from '../../transfer/io/store-thread/thread-hashes.ts';
+import { openThreadRange } from '../../transfer/io/store-thread/thread-ranges.ts';
 import { startSegmentServer } from '../../read/server/io/segment-server.ts';
 import { newRunningSum } from '../../write/objects/io/running-sums.ts';
 import { handleKeeping } from '../../write/objects/io/thread-keeper.ts';
@@ -24,7 +24,7 @@ import { systemClock } from '../system.ts';
 import type { HotMemories } from './hot-memories.ts';
 import { openDataPlane } from './open-data-plane.ts';
 import { ThreadLookups } from './thread-lookups.ts';
-import { openSegment } from '../../load/fill/peers/open-segment.ts';
+import { openSegment } from '../../transfer/peers/open-segment.ts';
 
 interface HostDataOptions extends HostOptions {
   readonly storeThreads: StoreThreads;

@@ -1,17 +1,17 @@
 /** Opens the data plane, which fills the cache: lane threads and streams. */
 import { MIB } from '../../base/units.ts';
 import { memoryLimit, usableCpuCount } from '../../base/limits/process-limits.ts';
-import { planeOf, type StreamFiller } from '../../load/fill/data-plane.ts';
-import { orNowhere } from '../../load/fill/nowhere.ts';
-import type { DirectChoice } from '../../load/fill/io/lanes/direct-choice.ts';
-import { LaneDataPlane } from '../../load/fill/io/lanes/lane-data-plane.ts';
-import { LaneThreads } from '../../load/fill/io/lanes/lane-threads.ts';
-import type { PeerAccess } from '../../load/fill/io/data-endpoint.ts';
-import type { StoreThreads } from '../../load/fill/io/store-thread/store-threads.ts';
-import { ThreadDataPlane } from '../../load/fill/io/store-thread/thread-fills.ts';
-import { StreamDataPlane } from '../../load/fill/io/stream-data-plane.ts';
-import type { PeerSegments } from '../../load/fill/peers/peer-segments.ts';
-import { StreamGate } from '../../load/fill/control/stream-gate.ts';
+import { planeOf, type StreamFiller } from '../../transfer/data-plane.ts';
+import { orNowhere } from '../../transfer/nowhere.ts';
+import type { DirectChoice } from '../../transfer/io/lanes/direct-choice.ts';
+import { LaneDataPlane } from '../../transfer/io/lanes/lane-data-plane.ts';
+import { LaneThreads } from '../../transfer/io/lanes/lane-threads.ts';
+import type { PeerAccess } from '../../transfer/io/data-endpoint.ts';
+import type { StoreThreads } from '../../transfer/io/store-thread/store-threads.ts';
+import { ThreadDataPlane } from '../../transfer/io/store-thread/thread-fills.ts';
+import { StreamDataPlane } from '../../transfer/io/stream-data-plane.ts';
+import type { PeerSegments } from '../../transfer/peers/peer-segments.ts';
+import { StreamGate } from '../../transfer/control/stream-gate.ts';
 import { mountOf } from '../../stores/path.ts';
 import { isOwnFile } from '../../stores/table.ts';
 import type { HostOptions } from '../node-options.ts';

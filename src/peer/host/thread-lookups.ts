@@ -4,7 +4,7 @@
  * ask little needs no further thread.
  */
 import { fromWireError } from '../../base/errors.ts';
-import type { ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { ThreadCalls } from '../../transfer/io/store-thread/thread-calls.ts';
 import { mountOf } from '../../stores/path.ts';
 import { isOwnFile, kindOf } from '../../stores/table.ts';
 import type {

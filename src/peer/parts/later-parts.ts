@@ -9,7 +9,7 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../cache/segment-cache.ts';
 import type { GuestUsage } from '../../cluster/membership/guests/log-follower.ts';
 import type { JobRecord } from '../../cluster/state/records/job-record.ts';
-import type { SegmentLoaderOptions } from '../../load/fill/segment-loader.ts';
+import type { SegmentLoaderOptions } from '../../transfer/segment-loader.ts';
 import type { CheckedListing } from '../../load/job/leader/checked-listing.ts';
 import type { CachedVersionsParts } from '../../read/snapshots/cached-versions.ts';
 

@@ -1,7 +1,7 @@
 /** Notes for how long a serving thread waits for each of its sources, and writers for the store. */
 import type { Wait, WaitMeter } from '../../base/waits/wait-meter.ts';
-import type { SegmentRequest } from '../../load/fill/peers/segment-request.ts';
-import type { Piece } from '../../load/fill/pieces.ts';
+import type { SegmentRequest } from '../../transfer/peers/segment-request.ts';
+import type { Piece } from '../../transfer/pieces.ts';
 import type { MainThreadFiles, NameSource } from '../../read/engine/door.ts';
 import { LISTING } from '../../base/waits/activity.ts';
 import type { Writes } from '../../write/objects/writes.ts';

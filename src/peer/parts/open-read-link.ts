@@ -1,6 +1,6 @@
 /** Opens the way to the records and segments of other members, with one judge of which of them hang. */
 import { ReadLink } from '../../read/engine/sources/read-link.ts';
-import { CopySources } from '../../load/fill/peers/copy-sources.ts';
+import { CopySources } from '../../transfer/peers/copy-sources.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
 export function openReadLink({ local, later, cluster, closer, metrics }: Wiring): ReadLink {

@@ -11,7 +11,7 @@ import {
   type ClientServer,
 } from '../../read/server/io/client-server.ts';
 import type { ThreadResponse } from '../../read/read-plan.ts';
-import { connectPorts } from '../../load/fill/io/store-thread/store-ports.ts';
+import { connectPorts } from '../../transfer/io/store-thread/store-ports.ts';
 import { newRequestId, refusalResponse } from '../../http/s3/message.ts';
 import { S3Error } from '../../http/s3/s3-error.ts';
 import { S3Service } from '../../http/s3/service.ts';

@@ -12,7 +12,7 @@ import { memoryLimit } from '../../base/limits/process-limits.ts';
 import { AHEAD_MAX_BYTES, pacedMaxBytes } from '../../read/engine/sources/ahead-room.ts';
 import { keyOf } from '../../read/engine/sources/segment-slice.ts';
 import { RESULTS } from '../../read/engine/sources/source-ways.ts';
-import { StorePorts } from '../../load/fill/io/store-thread/store-ports.ts';
+import { StorePorts } from '../../transfer/io/store-thread/store-ports.ts';
 import { SourceChoice } from '../../base/calls/source-choice.ts';
 import { ThreadFiles } from '../../read/engine/thread-files.ts';
 import { orderedBody, type BodyOrder } from '../../http/rest/doors/ordered-body.ts';

@@ -9,7 +9,7 @@ import {
   GROUPED,
   type CallName,
   type ThreadCalls,
-} from '../../load/fill/io/store-thread/thread-calls.ts';
+} from '../../transfer/io/store-thread/thread-calls.ts';
 import type {
   FilePage,
   FilesRequest,

@@ -3,7 +3,7 @@ import { type Clock, withTimeout } from '../../base/clock.ts';
 import type { ShortTimers } from '../../base/short-timers.ts';
 import { unlessAborted } from '../../base/stop-signal.ts';
 import type { SharedRecords } from '../../cache/index/shared-records.ts';
-import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { CallName, ThreadCalls } from '../../transfer/io/store-thread/thread-calls.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 
 const LEND_HEADS: CallName<string, object | undefined> = 'lend-heads';

@@ -13,11 +13,11 @@ import {
   GROUPED,
   type CallName,
   type ThreadCalls,
-} from '../../load/fill/io/store-thread/thread-calls.ts';
-import type { StorePorts } from '../../load/fill/io/store-thread/store-ports.ts';
+} from '../../transfer/io/store-thread/thread-calls.ts';
+import type { StorePorts } from '../../transfer/io/store-thread/store-ports.ts';
 import type { StopSignal } from '../../base/stop-signal.ts';
-import type { LoadRequest } from '../../load/fill/load-request.ts';
-import type { SegmentLoader } from '../../load/fill/segment-loader.ts';
+import type { LoadRequest } from '../../transfer/load-request.ts';
+import type { SegmentLoader } from '../../transfer/segment-loader.ts';
 import type { FileReader } from '../../read/engine/file-reader.ts';
 import { RangeReader, type Loss, type RangeReaderOptions } from '../../read/engine/range-reader.ts';
 import { ownCacheOf, type OwnCache } from '../../read/engine/sources/own-cache.ts';

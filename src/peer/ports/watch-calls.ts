@@ -3,7 +3,7 @@
  * notification for each turn of its event loop, with the sums of that turn.
  */
 import type { PeerId } from '../../base/ids.ts';
-import type { CallName, ThreadCalls } from '../../load/fill/io/store-thread/thread-calls.ts';
+import type { CallName, ThreadCalls } from '../../transfer/io/store-thread/thread-calls.ts';
 import type { RangeWatch } from '../../read/engine/range-reader.ts';
 import type { EndpointWatch } from '../../read/engine/sources/read-link.ts';
 import type { SourceWatch } from '../../read/engine/sources/segment-sources.ts';

@@ -13,7 +13,7 @@ import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { FileCatalog, FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../cache/segment-cache.ts';
 import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
-import type { OpenStoreRange } from '../../load/fill/pieces.ts';
+import type { OpenStoreRange } from '../../transfer/pieces.ts';
 import {
   versionGone,
   type AskedRange,

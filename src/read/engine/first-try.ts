@@ -12,8 +12,8 @@ import type { FileSegment } from '../../base/model/placement.ts';
 import type { ReadTally } from '../../base/model/reports/read-tally.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import { decodeRecord } from '../../cache/index/record-text.ts';
-import { formatFileRequest, RECORD_HEADER } from '../../load/fill/peers/file-request.ts';
-import { formatSegmentRequest } from '../../load/fill/peers/segment-request.ts';
+import { formatFileRequest, RECORD_HEADER } from '../../transfer/peers/file-request.ts';
+import { formatSegmentRequest } from '../../transfer/peers/segment-request.ts';
 import type {
   ChosenPeer,
   CountedReads,

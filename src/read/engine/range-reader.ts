@@ -12,7 +12,7 @@ import type { OuterRoom } from '../../base/limits/byte-room.ts';
 import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
-import type { OpenStoreRange, PieceFlow, Pieces } from '../../load/fill/pieces.ts';
+import type { OpenStoreRange, PieceFlow, Pieces } from '../../transfer/pieces.ts';
 import type { AheadLimits } from './sources/ahead-room.ts';
 import { RangePieces, stitch } from './sources/range-pieces.ts';
 import type { SegmentSources } from './sources/segment-sources.ts';

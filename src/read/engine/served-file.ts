@@ -3,7 +3,7 @@ import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { DescribedFile, FileRecord } from '../../cache/file-catalog.ts';
 import type { OpenReads } from '../../cache/index/open-reads.ts';
 import type { FoundRecord } from '../../cache/index/shared-records.ts';
-import type { PieceFlow } from '../../load/fill/pieces.ts';
+import type { PieceFlow } from '../../transfer/pieces.ts';
 import type { LocalPart, PlannedBody, RemotePart } from '../read-plan.ts';
 import { UNTESTED_FIELD } from '../../base/http/untested.ts';
 import type { StoreStates, TestedFile } from '../../cache/evidence/store-states.ts';

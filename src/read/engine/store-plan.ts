@@ -8,7 +8,7 @@ import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import { isInPart } from '../../base/model/part.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
-import type { PieceFlow } from '../../load/fill/pieces.ts';
+import type { PieceFlow } from '../../transfer/pieces.ts';
 import type { FixedFields, StreamedPlan } from '../read-plan.ts';
 import { plannedHead, type FileRequest, type MainThreadFiles } from './door.ts';
 import { FileBody, responseOf, withinOf, type BodySources, type Tests } from './served-file.ts';

@@ -17,8 +17,8 @@ import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { PeerId } from '../../base/ids.ts';
 import type { SegmentChecksums, SegmentKey, SegmentCache } from '../../cache/segment-cache.ts';
 import { HELD_PATH } from '../../cache/segment-cache.ts';
-import type { ExtentWriter } from '../../load/fill/data-plane.ts';
-import type { Twin, Twins } from '../../load/fill/load-request.ts';
+import type { ExtentWriter } from '../../transfer/data-plane.ts';
+import type { Twin, Twins } from '../../transfer/load-request.ts';
 
 interface Kept {
   readonly holder: PeerId;

@@ -6,7 +6,7 @@ import { apply, parseCommand } from '../../../src/cluster/state/apply/apply.ts';
 import { EMPTY_STATE, type ClusterState } from '../../../src/cluster/state/cluster-state.ts';
 import type { CommandOf, SubmitResult } from '../../../src/cluster/state/commands.ts';
 import { StoreStates } from '../../../src/cache/evidence/store-states.ts';
-import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
+import { Bandwidth } from '../../../src/transfer/limits/bandwidth.ts';
 import { Restorer } from '../../../src/retention/snapshots/restorer.ts';
 import { SnapshotWrites } from '../../../src/compat/later-writes/snapshot-writes.ts';
 import { PLANTED_BUGS, replaced } from '../../sim/cluster/planted-bugs.ts';

@@ -11,7 +11,7 @@ import {
   upgradeRequestHeaders,
 } from '../../../src/cluster/links/handshake/headers.ts';
 import type { WorkerServices } from '../../../src/http/alluxio/worker/directory.ts';
-import { formatSegmentRequest } from '../../../src/load/fill/peers/segment-request.ts';
+import { formatSegmentRequest } from '../../../src/transfer/peers/segment-request.ts';
 import { routesOf } from '../../unit/http/rest/route-table.ts';
 import { inCampaignWith } from '../../support/campaign.ts';
 import { CertificateFiles, LOOPBACK_NAMES } from '../../support/certificate-files.ts';

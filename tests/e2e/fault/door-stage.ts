@@ -3,7 +3,7 @@ import { createCipheriv, createHash } from 'node:crypto';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { SegmentPlacement, SnapshotStatus } from '../../../src/contract/values.ts';
-import { dataToken } from '../../../src/load/fill/io/data-endpoint.ts';
+import { dataToken } from '../../../src/transfer/io/data-endpoint.ts';
 import type { FaultyOrigin } from '../../support/faulty-origin.ts';
 import { freePort } from '../../support/free-port.ts';
 import type { Peer } from '../../support/peer-process.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { hashOf } from '../../../src/auth/access-list.ts';
 import { RingloadError, type WireError } from '../../../src/base/errors.ts';
-import { formatSegmentRequest } from '../../../src/load/fill/peers/segment-request.ts';
+import { formatSegmentRequest } from '../../../src/transfer/peers/segment-request.ts';
 import { signed } from '../../unit/http/s3/support.ts';
 import type { Peer } from '../../support/peer-process.ts';
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, readFile, truncate, writeFile } from 'node:fs/promises';
 import { ownCpus } from '../../../src/cli/run/hosts/cpus.ts';
-import { SEGMENT_PATH } from '../../../src/load/fill/peers/segment-request.ts';
+import { SEGMENT_PATH } from '../../../src/transfer/peers/segment-request.ts';
 import { inCampaignWith } from '../../support/campaign.ts';
 import type { Child } from '../../support/child.ts';
 import { requires } from '../../support/requires.ts';

@@ -8,8 +8,8 @@ import {
   toRingloadError,
   toWireError,
 } from '../../../src/base/errors.ts';
-import type { PeerSegment, PeerSegments } from '../../../src/load/fill/peers/peer-segments.ts';
-import type { SegmentRequest } from '../../../src/load/fill/peers/segment-request.ts';
+import type { PeerSegment, PeerSegments } from '../../../src/transfer/peers/peer-segments.ts';
+import type { SegmentRequest } from '../../../src/transfer/peers/segment-request.ts';
 import type { SegmentReader } from '../../../src/cache/segment-cache.ts';
 import type { Life } from './life.ts';
 import type { World } from './world.ts';

@@ -4,8 +4,8 @@
  */
 import { sleep, type Clock } from '../../../src/base/clock.ts';
 import { segmentName } from '../../../src/cache/segment-cache.ts';
-import type { StreamFiller } from '../../../src/load/fill/data-plane.ts';
-import type { Following } from '../../../src/load/fill/fill-trail.ts';
+import type { StreamFiller } from '../../../src/transfer/data-plane.ts';
+import type { Following } from '../../../src/transfer/fill-trail.ts';
 import type { SimDataClient } from './data-network.ts';
 
 const LOOK_MS = 5;

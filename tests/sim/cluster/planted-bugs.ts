@@ -5,7 +5,7 @@
 import { formatDigest } from '../../../src/cache/digest.ts';
 import { SegmentTable } from '../../../src/cache/index/segment-table.ts';
 import { RegionFiles } from '../../../src/cache/io/regions/region-files.ts';
-import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
+import { SegmentLoader } from '../../../src/transfer/segment-loader.ts';
 import { Executor } from '../../../src/load/job/owner/executor.ts';
 import { FileWindow } from '../../../src/load/job/leader/pass/file-window.ts';
 import { InventoryRound } from '../../../src/load/job/leader/run/inventory-comparison.ts';

@@ -2,10 +2,10 @@
 import { snapshotPlaceOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { unframeChunks } from '../../../src/http/s3/writes/request-body.ts';
-import { rangesOf } from '../../../src/load/fill/pieces.ts';
-import { planeOf } from '../../../src/load/fill/data-plane.ts';
-import { StreamDataPlane } from '../../../src/load/fill/io/stream-data-plane.ts';
-import { openSegment } from '../../../src/load/fill/peers/open-segment.ts';
+import { rangesOf } from '../../../src/transfer/pieces.ts';
+import { planeOf } from '../../../src/transfer/data-plane.ts';
+import { StreamDataPlane } from '../../../src/transfer/io/stream-data-plane.ts';
+import { openSegment } from '../../../src/transfer/peers/open-segment.ts';
 import type { DataPaths, WriteParts } from '../../../src/peer/platform.ts';
 import type { SnapshotReader } from '../../../src/read/snapshots/snapshot-reader.ts';
 import type { UnderStores } from '../../../src/stores/under-store.ts';

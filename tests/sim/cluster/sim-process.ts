@@ -10,7 +10,7 @@ import { silentLogger } from '../../../src/base/logger.ts';
 import { GIB } from '../../../src/base/units.ts';
 import type { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
 import type { Identity } from '../../../src/cluster/membership/membership.ts';
-import { peerTimeouts } from '../../../src/load/fill/io/data-endpoint.ts';
+import { peerTimeouts } from '../../../src/transfer/io/data-endpoint.ts';
 import type { Closer } from '../../../src/peer/closer.ts';
 import { openPeer, type Peer } from '../../../src/peer/open-peer.ts';
 import type { PeerConfig } from '../../../src/peer/peer-config.ts';

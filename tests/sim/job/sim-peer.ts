@@ -17,13 +17,13 @@ import {
   type StreamFiller,
   type FillCommand,
   type FillResult,
-} from '../../../src/load/fill/data-plane.ts';
+} from '../../../src/transfer/data-plane.ts';
 import { Checksummer } from '../../../src/cache/io/checksums/checksummer.ts';
 import { sumOf } from '../../../src/base/io/running-sum.ts';
-import { RunningHashes } from '../../../src/load/fill/io/store-thread/thread-hashes.ts';
-import type { HashSegment } from '../../../src/load/fill/peers/peer-segments.ts';
-import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
-import { newMutes } from '../../unit/load/fill/support.ts';
+import { RunningHashes } from '../../../src/transfer/io/store-thread/thread-hashes.ts';
+import type { HashSegment } from '../../../src/transfer/peers/peer-segments.ts';
+import { SegmentLoader } from '../../../src/transfer/segment-loader.ts';
+import { newMutes } from '../../unit/transfer/support.ts';
 import { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import { Executor, type ExecutorLimits } from '../../../src/load/job/owner/executor.ts';
 import type { RunLimits } from '../../../src/load/job/leader/run/run-contract.ts';

@@ -12,7 +12,7 @@ import type { FileReaderOptions } from '../../../src/read/engine/file-reader.ts'
 import type { RangeWatch } from '../../../src/read/engine/range-reader.ts';
 import type { SourceOptions } from '../../../src/read/engine/sources/segment-sources.ts';
 import type { ThreadFilesOptions } from '../../../src/read/engine/thread-files.ts';
-import { rangesOf } from '../../../src/load/fill/pieces.ts';
+import { rangesOf } from '../../../src/transfer/pieces.ts';
 import { StoreReach } from '../../../src/stores/reach.ts';
 import type { UnderStores } from '../../../src/stores/under-store.ts';
 import { NO_LIVE_STORES } from '../../../src/cluster/state/live-stores.ts';

@@ -6,7 +6,7 @@ export const CORE = [
   'tooling/{docs,planted}/*',
   'unit/cache/*',
   'unit/load/job/**/*',
-  'unit/load/fill/*',
+  'unit/transfer/*',
   'unit/read/{engine,rights}/**/*',
   'sim/cluster/*',
 ];

@@ -205,10 +205,10 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'owner: a segment is acknowledged before it is stored',
     breaks: 'S3 S7',
-    file: 'load/fill/fill-steps.ts',
+    file: 'transfer/fill-steps.ts',
     find: 'return reservation.commit(result, urgency);',
     replace: 'reservation.commit(result).catch(() => undefined); return Promise.resolve();',
-    tests: ['unit/load/fill/segment-loader.test.js', 'unit/load/job/owner/executor.test.js'],
+    tests: ['unit/transfer/segment-loader.test.js', 'unit/load/job/owner/executor.test.js'],
   },
   {
     name: 'leader: who should follow a fetch is told to fetch',
@@ -353,10 +353,10 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'cache: each request for a segment starts a fill of its own',
     breaks: 'L2',
-    file: 'load/fill/segment-loader.ts',
+    file: 'transfer/segment-loader.ts',
     find: 'else if (running) this.#join(running, waiter);',
     replace: '',
-    tests: ['unit/load/fill/segment-loader.test.js'],
+    tests: ['unit/transfer/segment-loader.test.js'],
   },
   {
     name: 'under store: another version than the pinned one is accepted (a 412 ignored)',
@@ -406,18 +406,18 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'lanes: a broken body goes on without the bytes of its last block',
     breaks: 'S1 S8',
-    file: 'load/fill/io/lanes/target-sink.ts',
+    file: 'transfer/io/lanes/target-sink.ts',
     find: 'return part && new Uint8Array(part);',
     replace: 'return part && new Uint8Array(part.length);',
-    tests: ['unit/load/fill/io/lanes/exchange.test.js', 'unit/stores/s3/read-faults.test.js'],
+    tests: ['unit/transfer/io/lanes/exchange.test.js', 'unit/stores/s3/read-faults.test.js'],
   },
   {
     name: 'lanes: more is received while both buffers are being written',
     breaks: 'S8',
-    file: 'load/fill/io/lanes/exchange.ts',
+    file: 'transfer/io/lanes/exchange.ts',
     find: 'return this.#tookBody(byteCount, this.#sink.received(byteCount));',
     replace: 'return this.#tookBody(byteCount, void this.#sink.received(byteCount) as undefined);',
-    tests: ['unit/load/fill/io/lanes/exchange.test.js'],
+    tests: ['unit/transfer/io/lanes/exchange.test.js'],
   },
   {
     name: 'disk: what a reader waits for is written behind what is loaded ahead',
@@ -446,10 +446,10 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'lanes: what a reader begins to wait for keeps its place behind loads',
     breaks: 'L5',
-    file: 'load/fill/io/lanes/lane-worker.ts',
+    file: 'transfer/io/lanes/lane-worker.ts',
     find: '(set) => set.recall(id)',
     replace: '() => false',
-    tests: ['unit/load/fill/io/lanes/lane-threads.test.js'],
+    tests: ['unit/transfer/io/lanes/lane-threads.test.js'],
   },
   {
     name: 'under store: a mount lets in what only begins like it',
@@ -758,10 +758,10 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: 'store thread: the last chunk of a range leaves before its store has checked it',
     breaks: 'S1',
-    file: 'load/fill/pieces.ts',
+    file: 'transfer/pieces.ts',
     find: 'else last ??= chunk;',
     replace: 'else yield (last = chunk);',
-    tests: ['unit/load/fill/io/store-thread/thread-ranges.test.js'],
+    tests: ['unit/transfer/io/store-thread/thread-ranges.test.js'],
   },
   {
     name: 'job: every hash of a file counts as the right one',

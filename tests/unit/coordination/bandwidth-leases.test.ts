@@ -5,7 +5,7 @@ import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { peerId, term as asTerm, type PeerId } from '../../../src/base/ids.ts';
 import { SeededRandom, type Random } from '../../../src/base/random.ts';
 import type { ClusterState } from '../../../src/cluster/state/cluster-state.ts';
-import { Bandwidth } from '../../../src/load/fill/limits/bandwidth.ts';
+import { Bandwidth } from '../../../src/transfer/limits/bandwidth.ts';
 import { BandwidthLeases } from '../../../src/coordination/shared-limits.ts';
 import type { PeerNetwork } from '../../../src/cluster/peer-network.ts';
 import type { RaftStatus } from '../../../src/raft/consensus.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { peerId } from '../../../src/base/ids.ts';
 import type { MessageHandler, CallTransport } from '../../../src/base/calls/peer-call.ts';
-import { DemandCount } from '../../../src/load/fill/limits/demand-count.ts';
+import { DemandCount } from '../../../src/transfer/limits/demand-count.ts';
 import { peerCalls } from '../../../src/coordination/peer-calls.ts';
 import { shareDemands } from '../../../src/coordination/shared-limits.ts';
 import { World } from '../cluster/state/support.ts';

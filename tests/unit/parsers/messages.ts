@@ -7,11 +7,11 @@ import {
   BATCH_MAX_COUNT,
   formatBatchRequest,
   parseBatchRequest,
-} from '../../../src/load/fill/peers/batch-request.ts';
+} from '../../../src/transfer/peers/batch-request.ts';
 import {
   formatSegmentRequest,
   parseSegmentRequest,
-} from '../../../src/load/fill/peers/segment-request.ts';
+} from '../../../src/transfer/peers/segment-request.ts';
 import {
   decodeFrame,
   encodeFrame,

@@ -7,7 +7,7 @@ import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemoryFileCatalog } from '../../support/memory/memory-file-catalog.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
 import type { SegmentKey } from '../../../src/cache/segment-cache.ts';
-import type { SegmentClient } from '../../../src/load/fill/io/segment-client.ts';
+import type { SegmentClient } from '../../../src/transfer/io/segment-client.ts';
 import type { Coordinator } from '../../../src/load/job/leader/coordinator.ts';
 import type { Executor } from '../../../src/load/job/owner/executor.ts';
 import type { ResultFrame, TaskBatch } from '../../../src/load/job/protocol.ts';
@@ -23,7 +23,7 @@ import {
   mesh,
   type TestPeer,
 } from '../cluster/links/support/world.ts';
-import { newMutes } from '../load/fill/support.ts';
+import { newMutes } from '../transfer/support.ts';
 import { recordOf } from '../repair/support/world.ts';
 import { errorOf } from './support/fakes.ts';
 import { ZERO_TALLY } from '../../../src/load/job/leader/progress/counters.ts';

@@ -4,14 +4,14 @@ import { RingloadError } from '../../../src/base/errors.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { nativeCrc32c } from '../../../src/cache/io/checksums/native-crc32c.ts';
 import { MemorySegmentCache } from '../../support/memory/memory-segment-cache.ts';
-import { planeOf } from '../../../src/load/fill/data-plane.ts';
-import { SegmentLoader } from '../../../src/load/fill/segment-loader.ts';
-import { newMutes } from '../load/fill/support.ts';
+import { planeOf } from '../../../src/transfer/data-plane.ts';
+import { SegmentLoader } from '../../../src/transfer/segment-loader.ts';
+import { newMutes } from '../transfer/support.ts';
 import { copySegments } from '../../../src/repair/copy-orders.ts';
 import { segmentKeyOf } from '../../../src/cache/segment-cache.ts';
 import { recordOf } from './support/world.ts';
 import { idOf, RecordingLogger } from '../peer/support/fakes.ts';
-import { SegmentCopier } from '../../../src/load/fill/copier.ts';
+import { SegmentCopier } from '../../../src/transfer/copier.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { loaderStandIns } from '../../support/stand-ins/load.ts';
 

@@ -7,7 +7,7 @@ import type { PathRule } from '../../../src/base/model/path-rule.ts';
 import { RuleBook, RulesInForce, type RuledMount } from '../../../src/cluster/state/rule-book.ts';
 import { RetentionKeeper, retentionOf } from '../../../src/retention/retention-keeper.ts';
 import { ReplicatedState } from '../../../src/cluster/membership/consensus/replicated-state.ts';
-import { settle } from '../load/fill/support.ts';
+import { settle } from '../transfer/support.ts';
 import { announcementOf } from '../peer/support/fakes.ts';
 
 class World {

@@ -16,8 +16,8 @@ import {
 } from '../../../cache/segment-cache.ts';
 import type { BenchPiece } from '../../../contract/schemas/bench.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
-import type { LoadRequest } from '../../../load/fill/load-request.ts';
-import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
+import type { LoadRequest } from '../../../transfer/load-request.ts';
+import type { SegmentLoader } from '../../../transfer/segment-loader.ts';
 
 export interface PeerBenchCacheOptions {
   readonly cache: SegmentCache & {

@@ -1,7 +1,7 @@
 /** What the peer that leads a run of `ringload bench` asks of the others. */
 import { call, type BoundCalls } from '../../../base/calls/peer-call.ts';
 import type { BenchPiece, BenchPlan, BenchUse } from '../../../contract/schemas/bench.ts';
-import type { FillSource } from '../../../load/fill/data-plane.ts';
+import type { FillSource } from '../../../transfer/data-plane.ts';
 
 /** A step may end this much later than it should. */
 export const STEP_GRACE_MS = 15_000;

@@ -9,7 +9,7 @@ import { sleep, withTimeout, type Timer } from '../../../base/clock.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { unlessAborted } from '../../../base/stop-signal.ts';
 import type { BenchPiece, BenchUse } from '../../../contract/schemas/bench.ts';
-import type { FillSource } from '../../../load/fill/data-plane.ts';
+import type { FillSource } from '../../../transfer/data-plane.ts';
 import type { RangeRequest } from '../../../stores/range-reads.ts';
 import type { UfsObject, UnderStore } from '../../../stores/under-store.ts';
 import {

@@ -8,10 +8,10 @@ import type {
   FillResult,
   FillSource,
   StoppableCommand,
-} from '../../../load/fill/data-plane.ts';
-import type { Bandwidth } from '../../../load/fill/limits/bandwidth.ts';
-import { extentNowhere } from '../../../load/fill/nowhere.ts';
-import { Urgency } from '../../../load/fill/urgency.ts';
+} from '../../../transfer/data-plane.ts';
+import type { Bandwidth } from '../../../transfer/limits/bandwidth.ts';
+import { extentNowhere } from '../../../transfer/nowhere.ts';
+import { Urgency } from '../../../transfer/urgency.ts';
 import type { Received } from './bench-calls.ts';
 
 export interface ReceiverParts {

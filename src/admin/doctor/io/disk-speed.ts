@@ -11,8 +11,8 @@ import { join, resolve } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import { diskQueueOf } from '../../../base/io/disk-queues.ts';
 import type { StopSignal } from '../../../base/stop-signal.ts';
-import { LARGE_BUFFER_BYTES, PageBuffers } from '../../../load/fill/io/lanes/page-buffers.ts';
-import { isRefusal } from '../../../load/fill/io/lanes/target-files.ts';
+import { LARGE_BUFFER_BYTES, PageBuffers } from '../../../transfer/io/lanes/page-buffers.ts';
+import { isRefusal } from '../../../transfer/io/lanes/target-files.ts';
 
 export interface DiskProbe {
   readonly clock: Clock;

@@ -3,7 +3,7 @@ import { RingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { segmentDigestText } from '../../../cache/digest.ts';
 import { segmentKeyOf, segmentLengthOf } from '../../../cache/segment-cache.ts';
-import type { HashSegment } from '../../fill/peers/peer-segments.ts';
+import type { HashSegment } from '../../../transfer/peers/peer-segments.ts';
 import type { HashReply, HashRequest } from '../protocol.ts';
 
 export interface HasherOptions {

@@ -8,7 +8,7 @@
  */
 import type { JobId } from '../../../base/ids.ts';
 import { MIB } from '../../../base/units.ts';
-import type { Demand } from '../../fill/control/request-control.ts';
+import type { Demand } from '../../../transfer/control/request-control.ts';
 import type { BatchAck, RunningUpdate, TaskOptions } from '../protocol.ts';
 
 /** A task counts with its length, up to that of a usual segment. */

@@ -2,7 +2,7 @@
 import { hasSeveralCopies } from '../../../base/model/copies.ts';
 import { recordDigestText, segmentDigestText } from '../../../cache/digest.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type { LoadOutcome } from '../../fill/load-request.ts';
+import type { LoadOutcome } from '../../../transfer/load-request.ts';
 import type { Task, TaskBatch, TaskResult } from '../protocol.ts';
 import type { Mutable, Work } from './task-work.ts';
 

@@ -10,7 +10,7 @@ import type {
   LoadOutcome,
   LoadRequest,
   StoppableRequest,
-} from '../../fill/load-request.ts';
+} from '../../../transfer/load-request.ts';
 import {
   METADATA_ONLY_INDEX,
   type PassRef,

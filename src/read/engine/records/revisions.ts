@@ -12,7 +12,7 @@ import type { PeerId } from '../../../base/ids.ts';
 import { SharedResults } from '../../../base/collections/shared-results.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { segmentKeyOf, type SegmentKey } from '../../../cache/segment-cache.ts';
-import type { Twin, Twins } from '../../../load/fill/load-request.ts';
+import type { Twin, Twins } from '../../../transfer/load-request.ts';
 import { kindOf } from '../../../stores/table.ts';
 import type { FileReader } from '../file-reader.ts';
 import type { ReadNetwork } from '../sources/read-network.ts';

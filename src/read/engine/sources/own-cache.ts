@@ -1,9 +1,9 @@
 /** This peer's cache as a source of segments. */
 import type { StopSignal } from '../../../base/stop-signal.ts';
 import type { SegmentCache, SegmentKey } from '../../../cache/segment-cache.ts';
-import type { LoadRequest } from '../../../load/fill/load-request.ts';
-import type { Piece } from '../../../load/fill/pieces.ts';
-import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
+import type { LoadRequest } from '../../../transfer/load-request.ts';
+import type { Piece } from '../../../transfer/pieces.ts';
+import type { SegmentLoader } from '../../../transfer/segment-loader.ts';
 import type { FillRequest } from './shared-fills.ts';
 import type { SegmentSlice } from './segment-slice.ts';
 

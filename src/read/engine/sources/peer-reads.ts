@@ -2,7 +2,7 @@
 import type { PeerRequest, SourceChoice } from '../../../base/calls/source-choice.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { PeerId } from '../../../base/ids.ts';
-import type { Piece } from '../../../load/fill/pieces.ts';
+import type { Piece } from '../../../transfer/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
 import { keyOf, type SegmentSlice } from './segment-slice.ts';
 

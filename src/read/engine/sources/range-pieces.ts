@@ -2,7 +2,7 @@
 import { isInPart } from '../../../base/model/part.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
-import type { Piece, Pieces, PieceFlow, PieceReport } from '../../../load/fill/pieces.ts';
+import type { Piece, Pieces, PieceFlow, PieceReport } from '../../../transfer/pieces.ts';
 import { AheadRoom, type AheadLimits } from './ahead-room.ts';
 import { ReadAhead } from './read-ahead.ts';
 import { slicesOf, type SegmentSlice } from './segment-slice.ts';

@@ -5,9 +5,9 @@ import type { PeerId } from '../../../base/ids.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import type { SegmentKey } from '../../../cache/segment-cache.ts';
-import type { BodyWatch } from '../../../load/fill/peers/peer-segments.ts';
-import type { Piece } from '../../../load/fill/pieces.ts';
-import type { SegmentRequest } from '../../../load/fill/peers/segment-request.ts';
+import type { BodyWatch } from '../../../transfer/peers/peer-segments.ts';
+import type { Piece } from '../../../transfer/pieces.ts';
+import type { SegmentRequest } from '../../../transfer/peers/segment-request.ts';
 import type { LevelScan } from '../records/level-scan.ts';
 import { peersNearFile } from '../../../versions/loads/records-near.ts';
 

@@ -12,8 +12,8 @@ import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import { segmentName, type SegmentKey, type SegmentRange } from '../../../cache/segment-cache.ts';
 import { SingleFlight } from '../../../cache/single-flight.ts';
-import { isDeclined } from '../../../load/fill/load-request.ts';
-import type { Piece } from '../../../load/fill/pieces.ts';
+import { isDeclined } from '../../../transfer/load-request.ts';
+import type { Piece } from '../../../transfer/pieces.ts';
 import type { ReadNetwork } from './read-network.ts';
 import type { SourceChoice } from '../../../base/calls/source-choice.ts';
 

@@ -20,7 +20,7 @@ import { firstNumberOf } from '../../../versions/record-order.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { type PeerId, isGuestId } from '../../../base/ids.ts';
 import { isInPart } from '../../../base/model/part.ts';
-import { pieceInMemory, type OpenStoreRange, type Piece } from '../../../load/fill/pieces.ts';
+import { pieceInMemory, type OpenStoreRange, type Piece } from '../../../transfer/pieces.ts';
 import type { Way } from './opening.ts';
 import type { OwnCache } from './own-cache.ts';
 import { PeerReads } from './peer-reads.ts';

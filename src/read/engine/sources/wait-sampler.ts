@@ -1,7 +1,7 @@
 /** Steps the book of waits, and notes what no serving thread sees: the disks, and the copies for readers. */
 import { type Clock, type Timer, repeat, sleep } from '../../../base/clock.ts';
 import { type WaitBook, STEP_MS } from '../../../base/waits/wait-book.ts';
-import type { SegmentLoader } from '../../../load/fill/segment-loader.ts';
+import type { SegmentLoader } from '../../../transfer/segment-loader.ts';
 
 const SAMPLE_MS = 100;
 

@@ -8,7 +8,7 @@ import { descriptorOf } from '../../../base/limits/descriptors.ts';
 import { takeBuffered } from '../../../base/io/buffered-bytes.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { isOfOwnUser } from '../../../base/net/own-user.ts';
-import { MessageCalls, type ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import { MessageCalls, type ThreadCalls } from '../../../transfer/io/store-thread/thread-calls.ts';
 import type { MainPortClient, PortRules, ThreadReport, ThreadResponse } from '../../read-plan.ts';
 import { REPORT } from './report-call.ts';
 import { descriptorCopier } from './kernel.ts';

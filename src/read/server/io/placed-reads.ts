@@ -8,8 +8,8 @@ import {
   GROUPED,
   type CallName,
   type ThreadCalls,
-} from '../../../load/fill/io/store-thread/thread-calls.ts';
-import { noChunks, type Piece } from '../../../load/fill/pieces.ts';
+} from '../../../transfer/io/store-thread/thread-calls.ts';
+import { noChunks, type Piece } from '../../../transfer/pieces.ts';
 import { heldRange, servedRange, type ServedRange } from '../../read-plan.ts';
 import { RangeSender } from './threads/sending/range-sender.ts';
 import type { SendEnd, SenderParts } from './threads/sending/sender.ts';

@@ -14,7 +14,7 @@ import {
   type PlacedSegment,
   type SegmentKey,
 } from '../../../cache/segment-cache.ts';
-import type { Following } from '../../../load/fill/fill-trail.ts';
+import type { Following } from '../../../transfer/fill-trail.ts';
 import {
   CRC_HEADER,
   parseSegmentRequest,
@@ -22,7 +22,7 @@ import {
   TAIL_BYTES,
   TAIL_HEADER,
   type SegmentRequest,
-} from '../../../load/fill/peers/segment-request.ts';
+} from '../../../transfer/peers/segment-request.ts';
 import { PortThreads, type PortOptions } from './port-threads.ts';
 import type { ThreadListeners } from './serving-thread.ts';
 import type { ThreadExchange } from './thread-exchange.ts';

@@ -9,7 +9,7 @@ import type { Field } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { UserMark } from '../../../base/net/own-user.ts';
 import type { PlacedSegment } from '../../../cache/segment-cache.ts';
-import { GONE, RemoteChunks } from '../../../load/fill/io/store-thread/chunk-port.ts';
+import { GONE, RemoteChunks } from '../../../transfer/io/store-thread/chunk-port.ts';
 import { logCut, pairsOf, servedRange, type ThreadResponse } from '../../read-plan.ts';
 import { failureOf } from './placed-reads.ts';
 import {

@@ -6,8 +6,8 @@ import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import type { IoQueue } from '../../../base/io/io-queue.ts';
 import { type LocalSockets, localSockets } from '../../../base/net/io/local-socket.ts';
 import { lenderSocketOf, LOAN_PART_LENGTH } from '../../../base/net/loans.ts';
-import { BLOCK_BYTES, HeldBlocks } from '../../../load/fill/io/store-thread/body-blocks.ts';
-import { GONE } from '../../../load/fill/io/store-thread/chunk-port.ts';
+import { BLOCK_BYTES, HeldBlocks } from '../../../transfer/io/store-thread/body-blocks.ts';
+import { GONE } from '../../../transfer/io/store-thread/chunk-port.ts';
 
 /** Node cannot wait for a descriptor to arrive, so the thread looks for it after each of these pauses. */
 const PAUSES_MS = [1, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048];

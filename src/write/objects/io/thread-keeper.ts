@@ -1,6 +1,6 @@
 /** Writes run in the store thread, and the cache that keeps their bytes is the main thread's. */
 import { Checksummer } from '../../../cache/io/checksums/checksummer.ts';
-import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import type { CallName, ThreadCalls } from '../../../transfer/io/store-thread/thread-calls.ts';
 import type { KeptWrites, StoredWrite } from '../kept-writes.ts';
 import type { WriteKeeper } from '../write-through.ts';
 

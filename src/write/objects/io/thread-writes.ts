@@ -11,14 +11,14 @@ import { invariant } from '../../../base/invariant.ts';
 import { storeQueueOf } from '../../../base/io/disk-queues.ts';
 import { CALL_MAX_MS, IoQueue } from '../../../base/io/io-queue.ts';
 import type { QueueMemory } from '../../../base/limits/queue-memory.ts';
-import { BodyReceiver } from '../../../load/fill/io/store-thread/body-blocks.ts';
-import { RemoteChunks } from '../../../load/fill/io/store-thread/chunk-port.ts';
+import { BodyReceiver } from '../../../transfer/io/store-thread/body-blocks.ts';
+import { RemoteChunks } from '../../../transfer/io/store-thread/chunk-port.ts';
 import type {
   CallName,
   CallOptions,
   Spread,
   ThreadCalls,
-} from '../../../load/fill/io/store-thread/thread-calls.ts';
+} from '../../../transfer/io/store-thread/thread-calls.ts';
 import type { WriteField } from '../../../stores/store-writer.ts';
 import { ObjectWrites } from '../object-writes.ts';
 import type { ObjectWritesOptions, WriteNotices } from '../object-writes.ts';

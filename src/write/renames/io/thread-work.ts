@@ -1,6 +1,6 @@
 /** Runs the copies and comparisons of renames in the pool of store threads. */
 import type { Clock } from '../../../base/clock.ts';
-import type { CallName, ThreadCalls } from '../../../load/fill/io/store-thread/thread-calls.ts';
+import type { CallName, ThreadCalls } from '../../../transfer/io/store-thread/thread-calls.ts';
 import { checkChange, checkedSignal } from '../../../stores/change-checks.ts';
 import type { UfsObject, UnderStores } from '../../../stores/under-store.ts';
 import { spreadOf } from '../../objects/io/thread-writes.ts';

@@ -9,7 +9,7 @@ import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { hashOf } from '../../../../src/auth/access-list.ts';
-import { dataToken } from '../../../../src/load/fill/io/data-endpoint.ts';
+import { dataToken } from '../../../../src/transfer/io/data-endpoint.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { testFolder } from '../../../support/temp-folder.ts';

@@ -17,8 +17,8 @@ import { unlessAborted } from '../../../../src/base/stop-signal.ts';
 import { GIB, MIB } from '../../../../src/base/units.ts';
 import { limitOf } from '../../../../src/cli/bench/limit.ts';
 import type { BenchReport } from '../../../../src/contract/schemas/bench.ts';
-import type { DataPlane, FillResult } from '../../../../src/load/fill/data-plane.ts';
-import { Bandwidth } from '../../../../src/load/fill/limits/bandwidth.ts';
+import type { DataPlane, FillResult } from '../../../../src/transfer/data-plane.ts';
+import { Bandwidth } from '../../../../src/transfer/limits/bandwidth.ts';
 import { ManualClock } from '../../../support/memory/manual-clock.ts';
 
 const fileOf = (name: string, sizeBytes: number) => ({

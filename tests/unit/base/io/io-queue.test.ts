@@ -15,7 +15,7 @@ import {
 } from '../../../../src/base/io/io-queue.ts';
 import { IoSlots } from '../../../../src/base/io/io-slots.ts';
 import { poolShares } from '../../../../src/base/io/thread-pool.ts';
-import { PageBuffers } from '../../../../src/load/fill/io/lanes/page-buffers.ts';
+import { PageBuffers } from '../../../../src/transfer/io/lanes/page-buffers.ts';
 import { SendBuffers } from '../../../../src/read/server/io/threads/sending/send-buffers.ts';
 
 const quick = (): Promise<string> => Promise.resolve('done');

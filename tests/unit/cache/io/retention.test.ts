@@ -5,8 +5,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId } from '../../../../src/base/ids.ts';
-import { MessageCalls } from '../../../../src/load/fill/io/store-thread/thread-calls.ts';
-import type { LoadRequest } from '../../../../src/load/fill/load-request.ts';
+import { MessageCalls } from '../../../../src/transfer/io/store-thread/thread-calls.ts';
+import type { LoadRequest } from '../../../../src/transfer/load-request.ts';
 import {
   fillAtMain,
   handleSources,

@@ -16,7 +16,7 @@ import {
   type SegmentKey,
   type SegmentCache,
 } from '../../../../src/cache/segment-cache.ts';
-import type { ExtentWriter } from '../../../../src/load/fill/data-plane.ts';
+import type { ExtentWriter } from '../../../../src/transfer/data-plane.ts';
 import { NO_SCAN, NO_USERS } from '../../../support/stand-ins/cache.ts';
 
 export type TestCache = SegmentCache & ExtentWriter;

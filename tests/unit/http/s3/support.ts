@@ -17,7 +17,7 @@ import { Authenticator, type S3Clients } from '../../../../src/http/s3/authentic
 import { unframeChunks } from '../../../../src/http/s3/writes/request-body.ts';
 import { newRunningSum } from '../../../../src/write/objects/io/running-sums.ts';
 import { handleWrites, writesOver } from '../../../../src/write/objects/io/thread-writes.ts';
-import { PortCalls } from '../../../../src/load/fill/io/store-thread/thread-calls.ts';
+import { PortCalls } from '../../../../src/transfer/io/store-thread/thread-calls.ts';
 import { S3Service } from '../../../../src/http/s3/service.ts';
 import { ObjectWrites, type WriteNotices } from '../../../../src/write/objects/object-writes.ts';
 import type { Writes } from '../../../../src/write/objects/writes.ts';

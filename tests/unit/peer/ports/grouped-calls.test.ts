@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import test from 'ava';
 import type { PeerId } from '../../../../src/base/ids.ts';
 import { DEFAULT_TIMERS } from '../../../../src/base/short-timers.ts';
-import { MessageCalls } from '../../../../src/load/fill/io/store-thread/thread-calls.ts';
+import { MessageCalls } from '../../../../src/transfer/io/store-thread/thread-calls.ts';
 import { calledFiles, fileHandlers } from '../../../../src/peer/ports/file-calls.ts';
 import { handleWatch, watchOver } from '../../../../src/peer/ports/watch-calls.ts';
 import type { MarkedFile } from '../../../../src/read/engine/records/store-lookups.ts';

@@ -2,7 +2,7 @@ import test from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { jobId, peerId } from '../../../../src/base/ids.ts';
 import { readRange } from '../../../support/read-range.ts';
-import { settle } from '../../load/fill/support.ts';
+import { settle } from '../../transfer/support.ts';
 import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from './support.ts';
 
 const SIZE = 35;

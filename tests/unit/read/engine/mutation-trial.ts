@@ -6,7 +6,7 @@ import { toRingloadError } from '../../../../src/base/errors.ts';
 import { sleep } from '../../../../src/base/clock.ts';
 import { randomInt, SeededRandom } from '../../../../src/base/random.ts';
 import { readRange } from '../../../support/read-range.ts';
-import { settle } from '../../load/fill/support.ts';
+import { settle } from '../../transfer/support.ts';
 import { PATH, SEGMENT_BYTES, TrialWorld, type TrialPeer } from './trial-world.ts';
 
 /** Virtual time within which every read has to have ended. */

@@ -10,17 +10,17 @@ import { MemoryFileCatalog } from '../../../support/memory/memory-file-catalog.t
 import type { MemorySegmentCache } from '../../../support/memory/memory-segment-cache.ts';
 import type { SegmentKey } from '../../../../src/cache/segment-cache.ts';
 import { Checksummer } from '../../../../src/cache/io/checksums/checksummer.ts';
-import { planeOf, type DataPlane } from '../../../../src/load/fill/data-plane.ts';
-import { beginPiece, rangesOf } from '../../../../src/load/fill/pieces.ts';
-import { SegmentLoader } from '../../../../src/load/fill/segment-loader.ts';
+import { planeOf, type DataPlane } from '../../../../src/transfer/data-plane.ts';
+import { beginPiece, rangesOf } from '../../../../src/transfer/pieces.ts';
+import { SegmentLoader } from '../../../../src/transfer/segment-loader.ts';
 import { FileReader, type FileReaderOptions } from '../../../../src/read/engine/file-reader.ts';
 import type { ReadNetwork } from '../../../../src/read/engine/sources/read-network.ts';
-import { openSegment } from '../../../../src/load/fill/peers/open-segment.ts';
+import { openSegment } from '../../../../src/transfer/peers/open-segment.ts';
 import { ownCacheOf } from '../../../../src/read/engine/sources/own-cache.ts';
 import { SegmentSources } from '../../../../src/read/engine/sources/segment-sources.ts';
 import { SourceChoice } from '../../../../src/base/calls/source-choice.ts';
 import { MemoryUnderStore } from '../../../support/memory/memory-under-store.ts';
-import { newMutes, newStore } from '../../load/fill/support.ts';
+import { newMutes, newStore } from '../../transfer/support.ts';
 import { loaderStandIns } from '../../../support/stand-ins/load.ts';
 import { UNWATCHED, readerStandIns, NO_HUNG_MEMBERS } from '../../../support/stand-ins/read.ts';
 

@@ -4,7 +4,7 @@ import { ANYONE } from '../../../../src/read/rights/principal.ts';
 import { SeededRandom } from '../../../../src/base/random.ts';
 import { MIB } from '../../../../src/base/units.ts';
 import { encodeRecord } from '../../../../src/cache/index/record-text.ts';
-import { RECORD_HEADER } from '../../../../src/load/fill/peers/file-request.ts';
+import { RECORD_HEADER } from '../../../../src/transfer/peers/file-request.ts';
 import { SourceChoice } from '../../../../src/base/calls/source-choice.ts';
 import { ThreadFiles } from '../../../../src/read/engine/thread-files.ts';
 import { ThreadRing } from '../../../../src/cluster/membership/thread-ring.ts';

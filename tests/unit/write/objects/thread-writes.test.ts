@@ -1,7 +1,7 @@
 import { MessageChannel } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { RingloadError } from '../../../../src/base/errors.ts';
-import { PortCalls } from '../../../../src/load/fill/io/store-thread/thread-calls.ts';
+import { PortCalls } from '../../../../src/transfer/io/store-thread/thread-calls.ts';
 import { ANYONE as principal } from '../../../../src/read/rights/principal.ts';
 import { handleWrites, writesOver } from '../../../../src/write/objects/io/thread-writes.ts';
 import { ObjectWrites } from '../../../../src/write/objects/object-writes.ts';

@@ -7,7 +7,7 @@
  * from within. Only a fill that receives bytes is followed, so copies never wait for each other in a
  * circle. Peers that report nothing are sources once they hold the segment.
  *
- * A receiver whose source fails goes on further up by itself (`load/fill/peers/copy-route.ts`). A source that
+ * A receiver whose source fails goes on further up by itself (`transfer/peers/copy-route.ts`). A source that
  * is slow or stopped shows only in the progress that all report: a receiver *lags* when it takes far
  * less than its source has to offer. It is moved further up, since its source may be the slow one.
  * If it lags there too, or is silent, the peers behind it are moved past it. The peer that was found

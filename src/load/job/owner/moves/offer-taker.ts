@@ -16,7 +16,7 @@ import {
   type FileRecord,
 } from '../../../../cache/file-catalog.ts';
 import type { SegmentCache } from '../../../../cache/segment-cache.ts';
-import { isStoredNow, type SegmentCopier } from '../../../fill/copier.ts';
+import { isStoredNow, type SegmentCopier } from '../../../../transfer/copier.ts';
 import { leaseOf, shareOf, type MoveOffer, type OfferedSegment } from '../../protocol.ts';
 import type { JobTallies } from '../job-tallies.ts';
 import type { HeldParts } from './held-items.ts';

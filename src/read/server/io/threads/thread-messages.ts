@@ -16,9 +16,9 @@ import type { SegmentKey } from '../../../../cache/segment-cache.ts';
 import {
   MessageCalls,
   type CallMessage,
-} from '../../../../load/fill/io/store-thread/thread-calls.ts';
+} from '../../../../transfer/io/store-thread/thread-calls.ts';
 import type { HotMemory } from '../../hot-memory.ts';
-import type { PeerConnectionsOptions } from '../../../../load/fill/io/peer-connections.ts';
+import type { PeerConnectionsOptions } from '../../../../transfer/io/peer-connections.ts';
 import type { MainPortClient, ThreadReport, PortRules, ServedRange } from '../../../read-plan.ts';
 import type { ThreadPlace } from '../../thread-loads.ts';
 import type { SendEnd } from './sending/sender.ts';

@@ -12,7 +12,7 @@ import { JOB_DEFAULTS } from '../../../../../src/load/job/spec/spec.ts';
 import type { ListPage } from '../../../../../src/stores/under-store.ts';
 import { MemoryUnderStore } from '../../../../support/memory/memory-under-store.ts';
 import { World } from '../../../cluster/state/support.ts';
-import { settle } from '../../fill/support.ts';
+import { settle } from '../../../transfer/support.ts';
 import { RUN_LIMITS } from '../support/run-world.ts';
 import { NO_MOVES } from '../support/no-moves.ts';
 import { COORDINATOR_STAND_INS } from '../../../../support/stand-ins/load.ts';

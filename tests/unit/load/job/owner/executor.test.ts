@@ -5,8 +5,8 @@ import { epoch, jobId, peerId, term } from '../../../../../src/base/ids.ts';
 import { silentLogger } from '../../../../../src/base/logger.ts';
 import { MemoryFileCatalog } from '../../../../support/memory/memory-file-catalog.ts';
 import { sumOf } from '../../../../../src/base/io/running-sum.ts';
-import { planeOf } from '../../../../../src/load/fill/data-plane.ts';
-import { SegmentLoader } from '../../../../../src/load/fill/segment-loader.ts';
+import { planeOf } from '../../../../../src/transfer/data-plane.ts';
+import { SegmentLoader } from '../../../../../src/transfer/segment-loader.ts';
 import { Executor, type ExecutorLimits } from '../../../../../src/load/job/owner/executor.ts';
 import {
   leaseOf,
@@ -23,7 +23,7 @@ import {
   SEGMENT_BYTES,
   settle,
   TestPlane,
-} from '../../fill/support.ts';
+} from '../../../transfer/support.ts';
 import { executorStandIns, loaderStandIns } from '../../../../support/stand-ins/load.ts';
 
 const LEADER = peerId('leader');

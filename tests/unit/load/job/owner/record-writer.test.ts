@@ -4,7 +4,7 @@ import { formatDigest, recordDigest } from '../../../../../src/cache/digest.ts';
 import type { FileRecord } from '../../../../../src/cache/file-catalog.ts';
 import { MemoryFileCatalog } from '../../../../support/memory/memory-file-catalog.ts';
 import { RecordWriter } from '../../../../../src/load/job/owner/record-writer.ts';
-import { settle } from '../../fill/support.ts';
+import { settle } from '../../../transfer/support.ts';
 
 const HOLDER = jobId('a/1.1');
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { SharedCount } from '../../../../../src/load/job/owner/shared-count.ts';
-import { settle } from '../../fill/support.ts';
+import { settle } from '../../../transfer/support.ts';
 
 test('shared count: one at a time, and the answer is younger than the question', async (t) => {
   const counts = new SharedCount<number>();

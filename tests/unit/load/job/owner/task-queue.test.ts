@@ -1,7 +1,7 @@
 import test from 'ava';
 import { jobId } from '../../../../../src/base/ids.ts';
 import { KIB, MIB } from '../../../../../src/base/units.ts';
-import type { Demand } from '../../../../../src/load/fill/control/request-control.ts';
+import type { Demand } from '../../../../../src/transfer/control/request-control.ts';
 import { Intake } from '../../../../../src/load/job/owner/intake.ts';
 import { TaskQueue, type Order } from '../../../../../src/load/job/owner/task-queue.ts';
 import type { Task, TaskBatch, TaskOptions } from '../../../../../src/load/job/protocol.ts';

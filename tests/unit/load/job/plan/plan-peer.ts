@@ -10,14 +10,14 @@ import {
   type StreamFiller,
   type FillCommand,
   type FillResult,
-} from '../../../../../src/load/fill/data-plane.ts';
+} from '../../../../../src/transfer/data-plane.ts';
 import { Checksummer } from '../../../../../src/cache/io/checksums/checksummer.ts';
 import { sumOf } from '../../../../../src/base/io/running-sum.ts';
-import { SegmentLoader } from '../../../../../src/load/fill/segment-loader.ts';
+import { SegmentLoader } from '../../../../../src/transfer/segment-loader.ts';
 import { Executor, type ExecutorOptions } from '../../../../../src/load/job/owner/executor.ts';
 import { PlannedTasks } from '../../../../../src/load/job/owner/planned-tasks.ts';
 import { CrashDisk } from '../../../cache/support/crash-disk.ts';
-import { newMutes } from '../../fill/support.ts';
+import { newMutes } from '../../../transfer/support.ts';
 import type { ManualClock } from '../../../../support/memory/manual-clock.ts';
 import { MemoryFileCatalog } from '../../../../support/memory/memory-file-catalog.ts';
 import type { MemoryUnderStore } from '../../../../support/memory/memory-under-store.ts';

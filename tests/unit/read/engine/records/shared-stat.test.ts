@@ -1,6 +1,6 @@
 import test from 'ava';
 import { SharedStat } from '../../../../../src/read/engine/records/head-cache.ts';
-import { Gate, settle } from '../../../load/fill/support.ts';
+import { Gate, settle } from '../../../transfer/support.ts';
 
 test('shared stat: a crowd asks twice, and nobody hears of what was before he asked', async (t) => {
   const shared = new SharedStat<number>();

@@ -6,7 +6,7 @@ import { randomInt, SeededRandom } from '../../../../../src/base/random.ts';
 import { HotCopies } from '../../../../../src/read/engine/sources/hot-copies.ts';
 import { segmentLengthOf } from '../../../../../src/cache/segment-cache.ts';
 import type { SegmentSlice } from '../../../../../src/read/engine/sources/segment-slice.ts';
-import { settle } from '../../../load/fill/support.ts';
+import { settle } from '../../../transfer/support.ts';
 import { seeds } from '../../../../support/seed.ts';
 
 const SEGMENT = 100;

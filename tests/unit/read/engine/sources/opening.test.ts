@@ -2,7 +2,7 @@ import test from 'ava';
 import { ManualClock } from '../../../../support/memory/manual-clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../../../../src/base/errors.ts';
 import { Opening, WayQueue, type Way } from '../../../../../src/read/engine/sources/opening.ts';
-import { settle } from '../../../load/fill/support.ts';
+import { settle } from '../../../transfer/support.ts';
 
 class Door {
   readonly name: string;

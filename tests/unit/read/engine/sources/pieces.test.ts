@@ -2,12 +2,12 @@
 import test from 'ava';
 import { RingloadError } from '../../../../../src/base/errors.ts';
 import { ByteRoom } from '../../../../../src/base/limits/byte-room.ts';
-import { rangesOf, type Piece, type PieceFlow } from '../../../../../src/load/fill/pieces.ts';
+import { rangesOf, type Piece, type PieceFlow } from '../../../../../src/transfer/pieces.ts';
 import { rangeOf, type WantedPart } from '../../../../../src/read/engine/door.ts';
 import { RangeReader } from '../../../../../src/read/engine/range-reader.ts';
 import type { OpenSource } from '../../../../../src/read/engine/sources/source-ways.ts';
 import { readRange } from '../../../../support/read-range.ts';
-import { settle } from '../../../load/fill/support.ts';
+import { settle } from '../../../transfer/support.ts';
 import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';
 import { UNWATCHED } from '../../../../support/stand-ins/read.ts';
 

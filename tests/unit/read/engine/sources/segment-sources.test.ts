@@ -5,7 +5,7 @@ import { RingloadError, type ErrorCode } from '../../../../../src/base/errors.ts
 import { jobId, peerId, type PeerId } from '../../../../../src/base/ids.ts';
 import { SeededRandom } from '../../../../../src/base/random.ts';
 import { readRange } from '../../../../support/read-range.ts';
-import { Gate, settle } from '../../../load/fill/support.ts';
+import { Gate, settle } from '../../../transfer/support.ts';
 import type { SegmentSlice } from '../../../../../src/read/engine/sources/segment-slice.ts';
 import { TrialWorld } from '../trial-world.ts';
 import { bytesOf, collect, PATH, ReadWorld, SEGMENT, segmentKey } from '../support.ts';

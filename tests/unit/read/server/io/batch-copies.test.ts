@@ -10,14 +10,14 @@ import { FRAME_HEAD_BYTES } from '../../../../../src/base/http/frames.ts';
 import { SharedRecords } from '../../../../../src/cache/index/shared-records.ts';
 import type { FileSegmentCache } from '../../../../../src/cache/io/file-segment-cache.ts';
 import type { SegmentKey } from '../../../../../src/cache/segment-cache.ts';
-import { BandwidthBuckets } from '../../../../../src/load/fill/limits/bandwidth-buckets.ts';
-import { isBatchRequest } from '../../../../../src/load/fill/peers/batch-request.ts';
-import { DemandCount } from '../../../../../src/load/fill/limits/demand-count.ts';
-import { LaneDataPlane } from '../../../../../src/load/fill/io/lanes/lane-data-plane.ts';
-import { LaneThreads } from '../../../../../src/load/fill/io/lanes/lane-threads.ts';
-import { SegmentClient } from '../../../../../src/load/fill/io/segment-client.ts';
-import { StreamDataPlane } from '../../../../../src/load/fill/io/stream-data-plane.ts';
-import { SegmentLoader } from '../../../../../src/load/fill/segment-loader.ts';
+import { BandwidthBuckets } from '../../../../../src/transfer/limits/bandwidth-buckets.ts';
+import { isBatchRequest } from '../../../../../src/transfer/peers/batch-request.ts';
+import { DemandCount } from '../../../../../src/transfer/limits/demand-count.ts';
+import { LaneDataPlane } from '../../../../../src/transfer/io/lanes/lane-data-plane.ts';
+import { LaneThreads } from '../../../../../src/transfer/io/lanes/lane-threads.ts';
+import { SegmentClient } from '../../../../../src/transfer/io/segment-client.ts';
+import { StreamDataPlane } from '../../../../../src/transfer/io/stream-data-plane.ts';
+import { SegmentLoader } from '../../../../../src/transfer/segment-loader.ts';
 import { cacheThread } from '../../../../../src/peer/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../../../src/read/server/io/segment-server.ts';
 import type { UnderStores } from '../../../../../src/stores/under-store.ts';
@@ -28,7 +28,7 @@ import {
   openSmallCache,
   storeBytes,
 } from '../../../cache/support/fixtures.ts';
-import { newMutes } from '../../../load/fill/support.ts';
+import { newMutes } from '../../../transfer/support.ts';
 import { newControl } from '../../../../support/request-control.ts';
 import { loaderStandIns } from '../../../../support/stand-ins/load.ts';
 import { SEGMENT_SERVER_STAND_INS } from '../../../../support/stand-ins/ports.ts';

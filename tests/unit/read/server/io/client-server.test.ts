@@ -25,7 +25,7 @@ import { CertificateFiles } from '../../../../support/certificate-files.ts';
 import { tempFolder } from '../../../../support/temp-folder.ts';
 import { fixedGrace } from '../../../../support/fixed-grace.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
-import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
+import { BLOCK, OFFSET, segmentFile } from '../../../transfer/io/segment-file.ts';
 import { clientThread, DATA_THREAD, handleReads } from '../../../../support/threads.ts';
 import { END_OF_THREAD } from '../../../../../src/read/server/io/threads/thread-messages.ts';
 import {

@@ -18,14 +18,14 @@ import { READS_PER_ADMISSION } from '../../../../../src/read/server/io/threads/s
 import {
   formatSegmentRequest,
   type SegmentRequest,
-} from '../../../../../src/load/fill/peers/segment-request.ts';
+} from '../../../../../src/transfer/peers/segment-request.ts';
 import {
   END_OF_THREAD,
   type FromThread,
 } from '../../../../../src/read/server/io/threads/thread-messages.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
-import { keyOf } from '../../../load/fill/support.ts';
-import { BLOCK, OFFSET, segmentFile } from '../../../load/fill/io/segment-file.ts';
+import { keyOf } from '../../../transfer/support.ts';
+import { BLOCK, OFFSET, segmentFile } from '../../../transfer/io/segment-file.ts';
 import { DATA_THREAD } from '../../../../support/threads.ts';
 import { SEGMENT_SERVER_STAND_INS } from '../../../../support/stand-ins/ports.ts';
 

@@ -7,8 +7,8 @@ import type { IncomingMessage } from 'node:http';
 import { watchCutOff } from '../../../../../base/http/cut-off.ts';
 import type { Logger } from '../../../../../base/logger.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
-import { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
-import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
+import { PeerConnections } from '../../../../../transfer/io/peer-connections.ts';
+import { NICENESS, lowerPriority } from '../../../../../transfer/io/thread-priority.ts';
 import type {
   FileRead,
   InnerRequest,

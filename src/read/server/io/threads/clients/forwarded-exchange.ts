@@ -3,8 +3,8 @@ import type { IncomingMessage } from 'node:http';
 import { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import { takeBuffered } from '../../../../../base/io/buffered-bytes.ts';
-import { BodySender } from '../../../../../load/fill/io/store-thread/body-blocks.ts';
-import { GONE } from '../../../../../load/fill/io/store-thread/chunk-port.ts';
+import { BodySender } from '../../../../../transfer/io/store-thread/body-blocks.ts';
+import { GONE } from '../../../../../transfer/io/store-thread/chunk-port.ts';
 import type { MainPortClient, ProducedBody, RequestHead } from '../../../../read-plan.ts';
 import {
   portOf,

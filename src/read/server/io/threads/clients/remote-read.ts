@@ -9,11 +9,11 @@
  */
 import { giveBackScratch, type HttpResponse } from '../../../../../base/net/io/http-connection.ts';
 import type { ReadBudget } from '../../../../../cache/read-budget.ts';
-import { formatDataRequest } from '../../../../../load/fill/io/data-endpoint.ts';
+import { formatDataRequest } from '../../../../../transfer/io/data-endpoint.ts';
 import type {
   PeerConnections,
   TakenConnection,
-} from '../../../../../load/fill/io/peer-connections.ts';
+} from '../../../../../transfer/io/peer-connections.ts';
 import type { PlannedHead, ReadPlan, RemotePlan } from '../../../../read-plan.ts';
 import { writeHead, type ClientResponse } from '../http/plain-response.ts';
 import type { ShortTimers } from '../../../../../base/short-timers.ts';

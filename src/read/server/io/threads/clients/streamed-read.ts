@@ -5,8 +5,8 @@
 import { toRingloadError, type RingloadError } from '../../../../../base/errors.ts';
 import type { Wait } from '../../../../../base/waits/wait-meter.ts';
 import type { Logger } from '../../../../../base/logger.ts';
-import type { PeerConnections } from '../../../../../load/fill/io/peer-connections.ts';
-import type { PeerRead } from '../../../../../load/fill/io/peer-read.ts';
+import type { PeerConnections } from '../../../../../transfer/io/peer-connections.ts';
+import type { PeerRead } from '../../../../../transfer/io/peer-read.ts';
 import {
   logCut,
   type StreamedPlan,

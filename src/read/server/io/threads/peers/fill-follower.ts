@@ -6,8 +6,8 @@
  * Invariant: no checksum of the segment leaves before the main thread has confirmed it.
  */
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../cache/segment-cache.ts';
-import type { Following } from '../../../../../load/fill/fill-trail.ts';
-import { PIECE_BLOCKS, TrailMemory } from '../../../../../load/fill/trail-memory.ts';
+import type { Following } from '../../../../../transfer/fill-trail.ts';
+import { PIECE_BLOCKS, TrailMemory } from '../../../../../transfer/trail-memory.ts';
 import {
   type SendEnd,
   Sender,

@@ -15,13 +15,13 @@ import {
 import {
   BATCHED_MAX_BYTES,
   parseBatchRequest,
-} from '../../../../../load/fill/peers/batch-request.ts';
+} from '../../../../../transfer/peers/batch-request.ts';
 import {
   isFileRequest,
   parseFileRequest,
   RECORD_HEADER,
-} from '../../../../../load/fill/peers/file-request.ts';
-import { CRC_HEADER, parseSegmentRequest } from '../../../../../load/fill/peers/segment-request.ts';
+} from '../../../../../transfer/peers/file-request.ts';
+import { CRC_HEADER, parseSegmentRequest } from '../../../../../transfer/peers/segment-request.ts';
 import { heldRange, REMOTE_MAX_BYTES, type ServedRange } from '../../../../read-plan.ts';
 
 /** The record of a file, as far as it says where bytes are. */

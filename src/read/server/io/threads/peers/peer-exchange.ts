@@ -5,8 +5,8 @@
 import type { Socket } from 'node:net';
 import { RingloadError, toWireError } from '../../../../../base/errors.ts';
 import { sendLastResponse } from '../../../../../base/http/closing.ts';
-import { isBatchRequest } from '../../../../../load/fill/peers/batch-request.ts';
-import { isFileRequest } from '../../../../../load/fill/peers/file-request.ts';
+import { isBatchRequest } from '../../../../../transfer/peers/batch-request.ts';
+import { isFileRequest } from '../../../../../transfer/peers/file-request.ts';
 import {
   CHECKED_BY_HEADER,
   CHECKED_BY_RECEIVER,
@@ -14,7 +14,7 @@ import {
   PREVIOUS_TOKEN_HEADER,
   PURPOSE_HEADER,
   TAIL_BYTES,
-} from '../../../../../load/fill/peers/segment-request.ts';
+} from '../../../../../transfer/peers/segment-request.ts';
 import type { RequestHead, ServedRange } from '../../../../read-plan.ts';
 import { BodyWriter, type PlainResponse, statusLine } from '../http/plain-response.ts';
 import { RangeSender } from '../sending/range-sender.ts';

@@ -9,7 +9,7 @@ import { SocketProgress } from '../../../../../base/http/closing.ts';
 import { kernelNamesCallers, markOwnUser } from '../../../../../base/net/io/socket-owner.ts';
 import { isOfOwnUser } from '../../../../../base/net/own-user.ts';
 import { ReadBudget } from '../../../../../cache/read-budget.ts';
-import { NICENESS, lowerPriority } from '../../../../../load/fill/io/thread-priority.ts';
+import { NICENESS, lowerPriority } from '../../../../../transfer/io/thread-priority.ts';
 import { ConnectionForms } from '../../../../../base/tls/connection-forms.ts';
 import { HOT_AGE_MS, HotBlocks } from '../sending/hot-blocks.ts';
 import type { OwnSegments } from './own-segments.ts';

@@ -5,7 +5,7 @@ import {
   type Piece,
   type PieceFlow,
   type PieceReport,
-} from '../../../../../load/fill/pieces.ts';
+} from '../../../../../transfer/pieces.ts';
 import type { BodyWriter } from '../http/plain-response.ts';
 
 export class FlowSender {

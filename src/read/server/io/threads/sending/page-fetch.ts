@@ -8,7 +8,7 @@
 import { openSync } from 'node:fs';
 import { devNull } from 'node:os';
 import type { IoQueue } from '../../../../../base/io/io-queue.ts';
-import type { Descriptor } from '../../../../../load/fill/io/open-files.ts';
+import type { Descriptor } from '../../../../../transfer/io/open-files.ts';
 import type { Kernel } from '../../kernel.ts';
 
 /** The smallest window of a disk has room for two. */

@@ -5,7 +5,7 @@
  * Invariant: the pipe is empty between two calls, so one pipe serves all readers of a thread.
  */
 import { closeSync, readSync } from 'node:fs';
-import type { Splicer } from '../../../../../load/fill/io/peer-read.ts';
+import type { Splicer } from '../../../../../transfer/io/peer-read.ts';
 import { type Kernel, kernel } from '../../kernel.ts';
 import { FileBytes } from './memory-file.ts';
 

@@ -15,7 +15,7 @@ import {
   readSome,
   type Descriptor,
   type OpenFile,
-} from '../../../../../load/fill/io/open-files.ts';
+} from '../../../../../transfer/io/open-files.ts';
 import { kernel, type Kernel } from '../../kernel.ts';
 import { fetchPages } from './page-fetch.ts';
 import type { SocketWrite } from './socket-files.ts';

@@ -13,8 +13,8 @@ import { SharedRecords } from '../../../../../../../src/cache/index/shared-recor
 import {
   formatFileRequest,
   RECORD_HEADER,
-} from '../../../../../../../src/load/fill/peers/file-request.ts';
-import { formatSegmentRequest } from '../../../../../../../src/load/fill/peers/segment-request.ts';
+} from '../../../../../../../src/transfer/peers/file-request.ts';
+import { formatSegmentRequest } from '../../../../../../../src/transfer/peers/segment-request.ts';
 import { cacheThread } from '../../../../../../../src/peer/ports/shared-cache.ts';
 import { startSegmentServer } from '../../../../../../../src/read/server/io/segment-server.ts';
 import {

@@ -7,7 +7,7 @@ import { crc32c } from '@node-rs/crc32';
 import test, { type ExecutionContext } from 'ava';
 import { ReadBudget } from '../../../../../../../src/cache/read-budget.ts';
 import { CHECKSUM_BLOCK_BYTES } from '../../../../../../../src/cache/segment-cache.ts';
-import { copyFromPeer } from '../../../../../../../src/load/fill/io/lanes/peer-copy.ts';
+import { copyFromPeer } from '../../../../../../../src/transfer/io/lanes/peer-copy.ts';
 import { PlainConnection } from '../../../../../../../src/read/server/io/threads/http/plain-connection.ts';
 import { readPlainRequest } from '../../../../../../../src/read/server/io/threads/http/plain-request.ts';
 import { hotMemory } from '../../../../../../../src/read/server/hot-memory.ts';
@@ -27,7 +27,7 @@ import { SourceFiles } from '../../../../../../../src/read/server/io/threads/sen
 import type { DirectRequest } from '../../../../../../../src/stores/range-reads.ts';
 import { tempFolder } from '../../../../../../support/temp-folder.ts';
 import { waitFor } from '../../../../../../support/wait-for.ts';
-import { keyOf } from '../../../../../load/fill/support.ts';
+import { keyOf } from '../../../../../transfer/support.ts';
 
 /** Turns that are given by hand. */
 function turnsByHand(): { turns: ServingTurns; give: (count?: number) => void } {

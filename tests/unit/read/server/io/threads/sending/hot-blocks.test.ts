@@ -14,7 +14,7 @@ import {
 } from '../../../../../../../src/read/server/io/threads/sending/hot-admission.ts';
 import { FileBytes } from '../../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import type { ServedRange } from '../../../../../../../src/read/read-plan.ts';
-import { BLOCK } from '../../../../../load/fill/io/segment-file.ts';
+import { BLOCK } from '../../../../../transfer/io/segment-file.ts';
 
 const LENGTH = 9 * BLOCK + 1234;
 /** A chunk and what it costs besides. */

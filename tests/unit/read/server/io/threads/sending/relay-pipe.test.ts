@@ -5,14 +5,14 @@ import { statSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import { ReadBudget } from '../../../../../../../src/cache/read-budget.ts';
-import { PeerConnections } from '../../../../../../../src/load/fill/io/peer-connections.ts';
+import { PeerConnections } from '../../../../../../../src/transfer/io/peer-connections.ts';
 import { kernel } from '../../../../../../../src/read/server/io/kernel.ts';
 import { FileBytes } from '../../../../../../../src/read/server/io/threads/sending/memory-file.ts';
 import { RelayPipe } from '../../../../../../../src/read/server/io/threads/sending/relay-pipe.ts';
 import { SendBuffers } from '../../../../../../../src/read/server/io/threads/sending/send-buffers.ts';
 import type { SendOutlet } from '../../../../../../../src/read/server/io/threads/sending/sender.ts';
 import { sendFile } from '../../../../../../../src/read/server/io/threads/sending/socket-files.ts';
-import { keyOf } from '../../../../../load/fill/support.ts';
+import { keyOf } from '../../../../../transfer/support.ts';
 import { requires } from '../../../../../../support/requires.ts';
 import { waitFor } from '../../../../../../support/wait-for.ts';
 

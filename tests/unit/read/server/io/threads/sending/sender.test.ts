@@ -37,7 +37,7 @@ import {
 } from '../../../../../../../src/read/server/io/threads/sending/socket-files.ts';
 import { SourceFiles } from '../../../../../../../src/read/server/io/threads/sending/source-files.ts';
 import type { ServedRange } from '../../../../../../../src/read/read-plan.ts';
-import { BLOCK } from '../../../../../load/fill/io/segment-file.ts';
+import { BLOCK } from '../../../../../transfer/io/segment-file.ts';
 import { tempFolder } from '../../../../../../support/temp-folder.ts';
 import { waitFor } from '../../../../../../support/wait-for.ts';
 
