@@ -158,7 +158,7 @@ export class StoreStates {
     this.#note(page, { askedMs, use, boundMs: this.bounds.borderOf(near).boundMs ?? 0 });
   }
 
-  /** The mounts have changed, so a name may be that of another store. */
+  /** A name may be that of another store from now on. */
   clear(): void {
     const table = this.#table;
     table.lock.begin();

@@ -10,6 +10,7 @@ import { SharedPages } from '../../read/engine/checks/shared-pages.ts';
 import { parsedLevel } from '../../read/engine/door.ts';
 import type { ListRecords } from '../../read/engine/listing/page-records.ts';
 import { browseStore } from '../../stores/browse.ts';
+import { watchStores } from '../../stores/same-stores.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ChangeParts } from './write/change-parts.ts';
 
@@ -85,9 +86,9 @@ export function openCheckParts(context: Context, list: ListRecords): CheckParts 
   call.handle((request) => keeper.pageFor(request));
   bounds.follow();
   cluster.state.onChange(() => bounds.follow());
+  const keepsStores = watchStores(stores);
   local.mounted.onChange(() => {
-    states.clear();
-    keeper.clear();
+    if (!keepsStores()) for (const memory of [states, keeper]) memory.clear();
     bounds.follow();
   });
   closer.add('pages of the stores', () => keeper.clear());

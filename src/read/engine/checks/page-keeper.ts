@@ -114,7 +114,7 @@ export class PageKeeper {
     };
   }
 
-  /** The mounts have changed, or this peer stops. */
+  /** A name may be that of another store from now on, or this peer stops. */
   clear(): void {
     this.#clearedMs = this.#options.clock.nowMs();
     this.#listings.clear();

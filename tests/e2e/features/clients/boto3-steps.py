@@ -70,6 +70,8 @@ def read():
     head = peer.head_object(Bucket=BUCKET, Key="read/small/3")
     assert entry["LastModified"].replace(microsecond=0) == head["LastModified"]
 
+
+def read_lost():
     for key, data in OBJECTS.items():
         store.delete_object(Bucket=BUCKET, Key=key)
         assert key == "read/small/3" or get(peer, key) == data, key
@@ -114,4 +116,4 @@ def change():
 
 
 if __name__ == "__main__":
-    {it.__name__: it for it in (fill, read, write, fill_changing, change)}[sys.argv[1]]()
+    {it.__name__: it for it in (fill, read, read_lost, write, fill_changing, change)}[sys.argv[1]]()

@@ -27,6 +27,9 @@ test('boto3: lists and reads what was loaded from SeaweedFS, also when that has 
   const { code, stderr } = await ringload(['load', `s3://${weed.bucket}/read`], { env: stage.env });
   t.is(code, 0, stderr);
   t.like(await step('read'), PASSED);
+  const rule = ['cache', 'rule', `s3://${weed.bucket}/read`, '--freshness', 'immutable'];
+  t.like(await ringload(rule, { env: stage.env }), { code: 0 });
+  t.like(await step('read_lost'), PASSED);
 });
 
 test('boto3: writes, uploads in parts, copies and deletes through to SeaweedFS', async (t) => {
