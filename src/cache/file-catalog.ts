@@ -175,8 +175,13 @@ export function withLinkTarget<T extends FileRecord>(record: T, linkTarget: stri
 }
 
 /** The record of a version that may have been written again. Returns the same object if it was not. */
-export function withTimeOf<T extends FileRecord>(record: T, { mtimeMs }: { mtimeMs: number }): T {
-  return isLaterTime(mtimeMs, record.mtimeMs) ? { ...record, mtimeMs } : record;
+export function withTimeOf(record: FileRecord, { mtimeMs }: { mtimeMs: number }): FileRecord {
+  return isLaterTime(mtimeMs, record.mtimeMs) ? rewrittenAt(record, mtimeMs) : record;
+}
+
+/** The record of another upload of the same bytes. That has attributes of its own, which are not known yet. */
+export function rewrittenAt({ attributes: _, ...record }: FileRecord, mtimeMs: number): FileRecord {
+  return { ...record, mtimeMs };
 }
 
 /** The record after a pass has found it unchanged. Returns the same object if its number is as high. */

@@ -9,12 +9,14 @@
  */
 import { isSameCopies, withCopiesOf } from '../base/model/copies.ts';
 import type { JobId } from '../base/ids.ts';
+import { isLaterTime } from '../base/model/file-time.ts';
 import { withAttributes } from '../base/model/object-attributes.ts';
 import { WHOLE_PART, withPart } from '../base/model/part.ts';
 import {
   isCorrupt,
   isSameContent,
   nameOf,
+  rewrittenAt,
   withLinkTarget,
   type FileRecord,
   type FileCatalog,
@@ -55,12 +57,13 @@ export function mergeRecords(
       .at(-1);
     const part = Math.max(known.part ?? WHOLE_PART, offered.part ?? WHOLE_PART);
     const both = withPart(withCopiesOf(wider, other), part);
-    const reported = withLinkTarget(withAttributesOf(both, other), linkTarget);
     // If the store has had this version twice, keep the modification time that the later pass has seen.
     const { mtimeMs, loadNumber = 0 } = other;
     const lead = loadNumber - (wider.loadNumber ?? 0) || mtimeMs - wider.mtimeMs;
     const isRetimed = lead > 0 && mtimeMs !== wider.mtimeMs;
-    return withNumbersOf(isRetimed ? { ...reported, mtimeMs } : reported, other);
+    const timed = isRetimed ? rewrittenAt(both, mtimeMs) : both;
+    const described = withAttributesOf(withAttributesOf(timed, other), wider);
+    return withNumbersOf(withLinkTarget(described, linkTarget), other);
   }
   return compareAge(known, offered, orderOf) < 0 ? offered : known;
 }
@@ -75,9 +78,12 @@ export function newestRecord(
   return newest;
 }
 
-/** `known`, with the other record's attributes if it has none. The same object if unchanged. */
-function withAttributesOf(known: FileRecord, { attributes }: FileRecord): FileRecord {
-  return known.attributes || !attributes ? known : withAttributes(known, attributes);
+/** `known`, with the other record's attributes if it has none and both are of one upload. The same object if unchanged. */
+function withAttributesOf(known: FileRecord, { attributes, mtimeMs }: FileRecord): FileRecord {
+  const isOtherUpload = isLaterTime(mtimeMs, known.mtimeMs) || isLaterTime(known.mtimeMs, mtimeMs);
+  return known.attributes || !attributes || isOtherUpload
+    ? known
+    : withAttributes(known, attributes);
 }
 
 /** `known`, with the higher numbers of the other record. The same object if unchanged. */

@@ -121,3 +121,13 @@ test('records: a version that has returned has the time of the later pass', (t) 
     t.is(mergeRecords(second, first, orderOf).mtimeMs, mtimeMs);
   }
 });
+
+test('records: the attributes go with the time of their upload', (t) => {
+  const first = { ...old, loadNumber: 1, attributes: [['x-amz-meta-a', 'cat']] as const };
+  const second = { ...old, loadNumber: 2, mtimeMs: 5000 };
+  for (const later of [second, { ...second, attributes: [['x-amz-meta-a', 'dog']] as const }]) {
+    const { attributes }: FileRecord = later;
+    t.deepEqual(mergeRecords(first, later, orderOf).attributes, attributes);
+    t.deepEqual(mergeRecords(later, first, orderOf).attributes, attributes);
+  }
+});

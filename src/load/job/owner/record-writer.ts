@@ -59,8 +59,8 @@ export class RecordWriter {
    * stored records once they are durable.
    *
    * If another job has stored an equal record, the name of that job stays in it, and its copies
-   * are never reduced. The attributes of both records are kept, and the known
-   * comparison unless the record has one.
+   * are never reduced. The known comparison stays unless the record has one. So do the known
+   * attributes, unless the file was written again.
    */
   put(
     records: readonly FileRecord[],
@@ -140,10 +140,11 @@ export class RecordWriter {
 /** The record to store, given the record that may be known already: that one, if nothing changes. */
 function changed(known: FileRecord | undefined, record: FileRecord, reload: boolean): FileRecord {
   if (!known || !isSameContent(known, record)) return record;
-  const { attributes = known.attributes } = record;
+  const renewed = withTimeOf(known, record);
+  const { attributes = renewed.attributes } = record;
   if (reload || isCorrupt(known)) return attributed(record, attributes);
   const isEnough = withCopiesOf(known, record) === known;
-  const more = isEnough ? withTimeOf(known, record) : widened(known, record);
+  const more = isEnough ? renewed : widened(known, record);
   return withLinkTarget(attributed(withPart(more, record.part), attributes), record.linkTarget);
 }
 

@@ -286,11 +286,10 @@ export abstract class FileFinder {
     const { stores } = this.#options;
     const { path, version } = found;
     if (stores.storeOf(path).hasAttributes !== true) return found.attributes ?? [];
-    let object = this.#heads.peek(path);
-    if (object?.version !== version) {
-      const ask = () => this.#heads.get(path, 0);
-      object = await this.reach.ifReachable(path, ask).catch(() => undefined);
-    }
+    const ask = () => this.#heads.get(path, 0, { loadedMs: found.mtimeMs });
+    const object =
+      this.#heads.uploadOf(found) ??
+      (await this.reach.ifReachable(path, ask).catch(() => undefined));
     return object?.version === version ? (object.attributes ?? []) : undefined;
   }
 

@@ -12,6 +12,7 @@
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
+import { isLaterTime } from '../../../base/model/file-time.ts';
 import type { StoreStates } from '../../../cache/evidence/store-states.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
@@ -26,6 +27,8 @@ interface Entry {
   readonly object?: UfsObject;
   /** The version of the file's record at the time of the request. */
   readonly loadedVersion?: string | undefined;
+  /** The time in that record, if the question was for its attributes. */
+  readonly loadedMs?: number | undefined;
   /** The file was forgotten. Responses to earlier questions are ignored. */
   readonly isForgotten?: true;
   /** Of a forgotten file: the store has shown this version, and only other ones were removed since. */
@@ -35,6 +38,7 @@ interface Entry {
 interface Limits {
   /** The version of the file's record. A response from before that load cannot contradict it. */
   readonly loadedVersion?: string | undefined;
+  readonly loadedMs?: number | undefined;
   /** Called when the store has found the file for this very call. */
   readonly onAsked?: ((path: string) => void) | undefined;
 }
@@ -64,7 +68,7 @@ export class HeadCache {
 
   /** @throws ufs_not_found, also from memory; ufs_* */
   async get(path: string, maxAgeMs: number, limits: Limits = {}): Promise<UfsObject> {
-    const { loadedVersion } = limits;
+    const { loadedVersion, loadedMs } = limits;
     const nowMs = this.#clock.nowMs();
     if (this.has(path, maxAgeMs, limits)) {
       const object = this.#entries.use(path)?.object;
@@ -77,7 +81,7 @@ export class HeadCache {
         limits.onAsked?.(path);
         return found;
       });
-      this.#remember(path, { askedMs: nowMs, loadedVersion, object });
+      this.#remember(path, { askedMs: nowMs, loadedVersion, loadedMs, object });
       return object;
     } catch (thrown) {
       const error = toRingloadError(thrown);
@@ -108,6 +112,16 @@ export class HeadCache {
   /** The remembered object, of any age. */
   peek(path: string): UfsObject | undefined {
     return this.#entries.get(path)?.object;
+  }
+
+  /**
+   * The remembered object, of any age, unless it is another version or an earlier upload than this file. A store
+   * may give a lookup an earlier time than its listings, so an answer counts if it was asked for this very time.
+   */
+  uploadOf({ path, version, mtimeMs }: UfsObject): UfsObject | undefined {
+    const { object, loadedMs } = this.#entries.get(path) ?? {};
+    if (object?.version !== version) return undefined;
+    return loadedMs === mtimeMs || !isLaterTime(mtimeMs, object.mtimeMs) ? object : undefined;
   }
 
   /** The remembered objects at or below `root`. */

@@ -1,0 +1,78 @@
+/** Objects that are written again and keep their version. */
+import test, { type ExecutionContext } from 'ava';
+import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
+import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
+import { ROOT, Story } from './support/story.ts';
+
+const [FILE, MARKER] = [`${ROOT}/labels`, `${ROOT}/_SUCCESS`];
+const ETAG = 'kept';
+
+/** Its lookups tell the time of the upload as metadata. */
+async function labelling(t: ExecutionContext, lagMs = 0): Promise<Story> {
+  const story = await Story.open(t);
+  for (const { services } of story.fleet.running) {
+    const store = services!.stores.storeOf(ROOT);
+    const stat = store.stat.bind(store);
+    Object.assign(store, { hasAttributes: true });
+    store.stat = async (...asked) => {
+      const { mtimeMs, ...object } = await stat(...asked);
+      return { ...object, mtimeMs: mtimeMs - lagMs, attributes: labelOf(mtimeMs) };
+    };
+  }
+  return story;
+}
+
+const labelOf = (mtimeMs: number): ObjectAttributes => [['x-amz-meta-at', String(mtimeMs)]];
+
+function upload({ ufs }: Story, mtimeMs: number, text = 'label=0'): void {
+  ufs.put(FILE, Buffer.from(text), mtimeMs, ETAG);
+  ufs.put(MARKER, Buffer.of(), mtimeMs, ETAG);
+}
+
+/** As the S3 port does. */
+async function head({ services }: FleetPeer, path: string) {
+  const { reader, records } = services!;
+  const shared = records.find(path);
+  if (shared) return [shared.mtimeMs, shared.attributes];
+  const found = await reader.find(path);
+  return [found.mtimeMs, found.attributes ?? (await reader.attributesAtStore(found))];
+}
+
+async function expectUpload(t: ExecutionContext, { fleet }: Story, mtimeMs: number): Promise<void> {
+  for (const peer of fleet.running)
+    for (const path of [FILE, MARKER, FILE, MARKER])
+      t.deepEqual(await fleet.settle('a HEAD', head(peer, path)), [mtimeMs, labelOf(mtimeMs)]);
+}
+
+for (const [name, spec] of Object.entries({
+  'a load': { replicaCount: 2 },
+  'a publication': { replicaCount: 2, snapshot: true } as const,
+}))
+  test(`rewritten files: ${name} brings the time and the metadata of the same bytes`, async (t) => {
+    const story = await labelling(t);
+    for (const mtimeMs of [10_000, 20_000]) {
+      upload(story, mtimeMs);
+      await story.load(spec);
+      await expectUpload(t, story, mtimeMs);
+    }
+  });
+
+test('rewritten files: without a load, the new metadata comes within the bound', async (t) => {
+  const story = await labelling(t);
+  upload(story, 10_000);
+  await story.load();
+  await expectUpload(t, story, 10_000);
+  upload(story, 20_000);
+  await story.fleet.pass(61_000);
+  await expectUpload(t, story, 20_000);
+});
+
+test('rewritten files: lookups that are a second behind the listing are not repeated', async (t) => {
+  const story = await labelling(t, 1000);
+  upload(story, 10_000);
+  await story.load();
+  await expectUpload(t, story, 10_000);
+  const { statCount } = story.ufs;
+  await expectUpload(t, story, 10_000);
+  t.is(story.ufs.statCount, statCount);
+});
