@@ -1,6 +1,6 @@
 /** The calls in which guests ask members about segments. The rules of `peer-calls.ts` apply. */
 import { call, message, type BoundCalls } from '../base/calls/peer-call.ts';
-import type { SegmentKey } from '../cache/segment-cache.ts';
+import type { SegmentCache, SegmentKey } from '../cache/segment-cache.ts';
 import type { PeerId } from '../base/ids.ts';
 import type { FileRecord, ScanRequest } from '../cache/file-catalog.ts';
 
@@ -22,6 +22,15 @@ export const COPY_CALLS = {
 };
 
 export type CopyCalls = BoundCalls<typeof COPY_CALLS>;
+
+/** The response to `sums`. */
+export async function sumsIn(
+  cache: Pick<SegmentCache, 'lookup'>,
+  keys: readonly SegmentKey[],
+): Promise<(number | null)[]> {
+  const found = await Promise.all(keys.map((key) => cache.lookup(key)));
+  return found.map((segment) => segment?.crc32c ?? null);
+}
 
 /**
  * A guest asks where to copy a *unit* from. A unit is one large segment, or `count` small ones that begin

@@ -14,7 +14,7 @@ import type { Clock, Timer } from '../base/clock.ts';
 import { BoundedMap } from '../base/collections/bounded-map.ts';
 import type { PeerId } from '../base/ids.ts';
 import { segmentName, type SegmentCache } from '../cache/segment-cache.ts';
-import { TURN_MAX_MS, type CopyCalls, type Turn, type TurnRequest } from './copy-calls.ts';
+import { sumsIn, TURN_MAX_MS, type CopyCalls, type Turn, type TurnRequest } from './copy-calls.ts';
 
 /** How many units a member remembers. With the default segment size, that is half a terabyte. */
 const UNIT_MAX_COUNT = 65_536;
@@ -65,10 +65,7 @@ export class CopyTurns {
   constructor(options: CopyTurnsOptions) {
     const { calls, cache, clock } = options;
     this.#options = options;
-    calls.sums.handle(async (keys) => {
-      const found = await Promise.all(keys.map((key) => cache.lookup(key)));
-      return found.map((segment) => segment?.crc32c ?? null);
-    });
+    calls.sums.handle((keys) => sumsIn(cache, keys));
     calls.turn.handle((request, from) => this.#turn(request, from));
     calls.progress.handle(({ name, stage }, from) => {
       const unit = this.#units.get(name);

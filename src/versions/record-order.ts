@@ -9,7 +9,7 @@
  */
 import { isSameCopies, withCopiesOf } from '../base/model/copies.ts';
 import type { JobId } from '../base/ids.ts';
-import { isLaterTime } from '../base/model/file-time.ts';
+import { isOtherTime } from '../base/model/file-time.ts';
 import { withAttributes } from '../base/model/object-attributes.ts';
 import { WHOLE_PART, withPart } from '../base/model/part.ts';
 import {
@@ -80,8 +80,7 @@ export function newestRecord(
 
 /** `known`, with the other record's attributes if it has none and both are of one upload. The same object if unchanged. */
 function withAttributesOf(known: FileRecord, { attributes, mtimeMs }: FileRecord): FileRecord {
-  const isOtherUpload = isLaterTime(mtimeMs, known.mtimeMs) || isLaterTime(known.mtimeMs, mtimeMs);
-  return known.attributes || !attributes || isOtherUpload
+  return known.attributes || !attributes || isOtherTime(mtimeMs, known.mtimeMs)
     ? known
     : withAttributes(known, attributes);
 }

@@ -2,3 +2,7 @@
 export function isLaterTime(mtimeMs: number, thanMs: number): boolean {
   return Math.floor(mtimeMs / 1000) > Math.floor(thanMs / 1000);
 }
+
+export function isOtherTime(mtimeMs: number, thanMs: number): boolean {
+  return isLaterTime(mtimeMs, thanMs) || isLaterTime(thanMs, mtimeMs);
+}

@@ -1,13 +1,19 @@
 /** Opens this peer's part in loads as an owner: the executor of its tasks, and the moves of what it holds. */
 import { sumOf } from '../../base/io/running-sum.ts';
 import { withoutSlow } from '../../base/model/placement.ts';
+import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
 import { segmentLengthOf } from '../../cache/segment-cache.ts';
 import { activeJobsIn, isActiveState } from '../../cluster/state/records/job-record.ts';
+import { COPY_CALLS, sumsIn } from '../../guests/copy-calls.ts';
 import type { OwnerLink } from '../../load/job/owner-link.ts';
 import { Executor } from '../../load/job/owner/executor.ts';
 import { watchMembers } from '../../load/job/owner/job-watches.ts';
 import { countBeyondRing } from '../../load/job/owner/moves/held-items.ts';
 import { Mover } from '../../load/job/owner/moves/mover.ts';
+import {
+  checkRewritten,
+  type RewrittenFilesOptions,
+} from '../../load/job/owner/rewritten-files.ts';
 import { SurplusLeases } from '../../load/job/owner/surplus-leases.ts';
 import type { DeadVersions } from '../../retention/versions/dead-versions.ts';
 import { versionsAt, attributesAt } from '../../stores/store-versions.ts';
@@ -39,6 +45,7 @@ export function openExecutor(
     offered: repair.offered,
   });
   const news = openRunNews({ local, cluster });
+  const rewritten = rewrittenFilesOf({ local, cluster });
   const executor = new Executor({
     cache: local.cache,
     catalog: local.catalog,
@@ -65,7 +72,8 @@ export function openExecutor(
     onThin: ({ path }) => repair.repairer.request([path]),
     onNarrowed: (records) => formerHomes.tell(records),
     onNew: (records) => news.note(records),
-    recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
+    recordAt: rewritten.recordAt,
+    checkRewritten: (work, known) => checkRewritten(rewritten, work, known),
     logger,
     limits: settings.limits.owner,
     isStopping: () => cluster.stopping.isStopping(cluster.self),
@@ -147,6 +155,21 @@ function openRunNews({ local, cluster }: Pick<Wiring, 'local' | 'cluster'>): Run
     new UnfinishedRuns({ state: cluster.state, proposer, ring, call: calls.runUnfinished, clock }),
   );
   return news;
+}
+
+function rewrittenFilesOf({
+  local,
+  cluster,
+}: Pick<Wiring, 'local' | 'cluster'>): RewrittenFilesOptions {
+  const { sums } = cluster.bindCalls(COPY_CALLS);
+  return {
+    stores: local.stores,
+    placement: () => cluster.ring.readPlacement(),
+    recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
+    sumsAt: (peer, keys) =>
+      peer === cluster.self ? sumsIn(local.cache, keys) : sums.ask(peer, keys),
+    crc32c: nativeCrc32c,
+  };
 }
 
 export function openMover(

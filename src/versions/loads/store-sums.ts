@@ -1,8 +1,9 @@
 /** Reads a segment from the store once more, for a copy that no peer can confirm. */
 import { RingloadError } from '../../base/errors.ts';
 import type { Crc32c, ResidentSegment } from '../../cache/segment-cache.ts';
+import type { RangeRequest } from '../../stores/range-reads.ts';
 import { isUnreachable, type StoreReach } from '../../stores/reach.ts';
-import type { UfsObject, UnderStores } from '../../stores/under-store.ts';
+import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
 
 export interface StoreSumOptions {
   readonly stores: Pick<UnderStores, 'storeOf'>;
@@ -26,10 +27,8 @@ export async function sumAtStore(
     const file = await store.stat(path, signal);
     const [{ sizeBytes }, offset] = [file, index * segmentSizeBytes];
     if (file.version !== version || offset + length > sizeBytes || !isWanted(file)) return {};
-    let sum = 0;
-    for await (const chunk of store.readRange({ path, version, sizeBytes, offset, length }, signal))
-      sum = crc32c(chunk, sum);
-    return { sum };
+    const range = { path, version, sizeBytes, offset, length };
+    return { sum: await sumOfRange(store, range, crc32c, signal) };
   };
   const found = await reach.ifReachable(path, read).catch((thrown: unknown) => {
     signal.throwIfAborted();
@@ -37,4 +36,21 @@ export async function sumAtStore(
   });
   if (!found) throw new RingloadError('ufs_unavailable', `the store of ${path} does not answer`);
   return found.sum;
+}
+
+/** @throws ufs_* */
+export async function sumOfRange(
+  store: Pick<UnderStore, 'readRange'>,
+  range: RangeRequest,
+  crc32c: Crc32c,
+  signal: AbortSignal,
+): Promise<number> {
+  let [sum, length] = [0, 0];
+  for await (const chunk of store.readRange(range, signal)) {
+    sum = crc32c(chunk, sum);
+    length += chunk.length;
+  }
+  if (length === range.length) return sum;
+  const message = `the store has sent ${length} of ${range.length} bytes of ${range.path}`;
+  throw new RingloadError('ufs_bad_response', message);
 }

@@ -1,6 +1,8 @@
 /** Objects that are written again and keep their version. */
 import test, { type ExecutionContext } from 'ava';
 import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
+import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
+import { readAsThread } from '../../sim/cluster/thread-reads.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { ROOT, Story } from './support/story.ts';
 
@@ -76,3 +78,47 @@ test('rewritten files: lookups that are a second behind the listing are not repe
   await expectUpload(t, story, 10_000);
   t.is(story.ufs.statCount, statCount);
 });
+
+const SEGMENTS = { segmentSizeBytes: 1024, replicaCount: 2 };
+const textOf = (end: string): string => 'a'.repeat(3000) + end;
+
+async function textAt({ fleet, second }: Story): Promise<string> {
+  const read = async () => {
+    const { body } = await readAsThread(second.services!, FILE);
+    return String(Buffer.concat(await Array.fromAsync(body)));
+  };
+  return fleet.settle('a read', read());
+}
+
+test('rewritten files: the same bytes are read once more, and not by the next load', async (t) => {
+  const story = await Story.open(t);
+  const readCounts = [];
+  for (const mtimeMs of [10_000, 20_000, 20_000]) {
+    upload(story, mtimeMs, textOf('0'));
+    await story.load(SEGMENTS);
+    readCounts.push(story.ufs.gets.filter(({ range }) => range.path === FILE).length);
+  }
+  t.deepEqual(readCounts, [3, 6, 6]);
+});
+
+for (const [name, text, spec] of [
+  ['a load', textOf('1'), SEGMENTS],
+  ['a publication', textOf('1'), { ...SEGMENTS, snapshot: true }],
+  ['a load of a longer file', `b${textOf('0')}`, SEGMENTS],
+] as const)
+  test(`rewritten files: other bytes under the same version fail ${name} until a reload`, async (t) => {
+    const story = await Story.open(t, { checkIntervalMs: 0 });
+    upload(story, 10_000, textOf('0'));
+    await story.load(spec);
+    upload(story, 20_000, text);
+    for (let count = 0; count < 2; count++) {
+      const id = await story.submit(spec);
+      const job = () => story.state.jobs.get(id)!;
+      await story.fleet.until('its end', () => !isActiveState(job().state));
+      t.is(job().state, 'FAILED');
+      t.regex(JSON.stringify(job()), /data\/labels has other bytes .* --reload/);
+      await story.fleet.pass(5000);
+    }
+    await story.load({ ...spec, reload: true });
+    t.is(await textAt(story), text);
+  });

@@ -19,10 +19,13 @@ import {
 import { isContested } from '../../../versions/loads/pass-number.ts';
 import { firstNumberOf, withFirstNumber } from '../../../versions/record-order.ts';
 import type { Narrowed } from '../../../versions/loads/former-homes.ts';
+import { isRewritten } from './rewritten-files.ts';
 
 interface Rules {
   /** Another version with at least this number stays, and is returned in place of the record. */
   readonly overlapsFrom?: number | undefined;
+  /** So does the record of a file that was written again (`rewritten-files.ts`). */
+  readonly keepsRewritten?: boolean;
   /** As in `TaskBatch`. */
   readonly keepsCopies?: true | undefined;
 }
@@ -107,10 +110,11 @@ export class RecordWriter {
     const narrowed: Narrowed[] = [];
     const brought: FileRecord[] = [];
     let thin: FileRecord | undefined;
-    for (const { records, reload, holder, overlapsFrom, keepsCopies } of group) {
+    for (const { records, reload, holder, overlapsFrom, keepsRewritten, keepsCopies } of group) {
       records.forEach((wanted) => {
         const before = written.get(nameOf(wanted)) ?? known[stored.length];
-        if (before && isContested(before, wanted, overlapsFrom)) {
+        const isUnchecked = before && keepsRewritten && isRewritten(before, wanted);
+        if (before && (isUnchecked || isContested(before, wanted, overlapsFrom))) {
           stored.push(before);
           return;
         }

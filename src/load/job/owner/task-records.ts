@@ -7,6 +7,7 @@ import { checkValidatorKept } from '../../../stores/validators.ts';
 import { leaseOf, type Task, type TaskBatch } from '../protocol.ts';
 import { OldVersions, type OldVersionsOptions } from './old-versions.ts';
 import { RecordWriter } from './record-writer.ts';
+import { isRewritten } from './rewritten-files.ts';
 import { digestOf } from './task-results.ts';
 import type { StartedTasks, Stored, Work } from './task-work.ts';
 import { outranking } from '../../../versions/loads/pass-number.ts';
@@ -32,6 +33,8 @@ export interface TaskRecordsOptions
    */
   readonly attributesAt: (peer: PeerId, key: SegmentKey) => Promise<ObjectAttributes | undefined>;
   readonly attributesAtStore: (record: FileRecord) => Promise<ObjectAttributes | undefined>;
+  /** As `rewritten-files.ts` has it. */
+  readonly checkRewritten: (work: Work, known: FileRecord) => Promise<void>;
 }
 
 const LOOKUPS_AT_ONCE = 16;
@@ -59,19 +62,32 @@ export class TaskRecords {
 
   /** Sets `stored` or `refusal` of each work. */
   async put(
-    { number, keepsCopies, space }: TaskBatch,
+    { number, keepsCopies, space, options }: TaskBatch,
     works: readonly Work[],
     reload: boolean,
     holder: JobId,
   ): Promise<void> {
     const own = works.map(({ record }) => record);
     const wanted = space && isImportSpace(space) ? await this.#asImported(own, space) : own;
-    const stored = await this.writer.put(wanted, reload, holder, { ...number, keepsCopies });
+    const rules = { ...number, keepsCopies };
+    const keepsRewritten = !isImportSpace(space) && (!options.reload || options.metadataOnly);
+    const stored = await this.writer.put(wanted, reload, holder, { ...rules, keepsRewritten });
     works.forEach((work, position) => (work.stored = stored[position]));
-    const contested = works.filter((work) => work.stored?.version !== work.record.version);
-    if (contested.length === 0) return;
-    await forEachAtOnce(contested, LOOKUPS_AT_ONCE, (work) =>
-      this.#letStoreDecide(work, reload, holder, keepsCopies).catch((thrown: unknown) => {
+    const isUnchecked = ({ stored: known, record }: Work): boolean =>
+      keepsRewritten && !!known && isRewritten(known, record);
+    const open = works.filter(
+      (work) => work.stored?.version !== work.record.version || isUnchecked(work),
+    );
+    if (open.length === 0) return;
+    const decide = async (work: Work): Promise<void> => {
+      if (work.stored && isUnchecked(work)) {
+        await this.#options.checkRewritten(work, work.stored);
+        [work.stored] = await this.writer.put([work.record], reload, holder, rules);
+      }
+      await this.#letStoreDecide(work, reload, holder, keepsCopies);
+    };
+    await forEachAtOnce(open, LOOKUPS_AT_ONCE, (work) =>
+      decide(work).catch((thrown: unknown) => {
         work.refusal = toRingloadError(thrown);
       }),
     );
@@ -182,6 +198,6 @@ export class TaskRecords {
 }
 
 /** Attributes come with a file's first bytes, so a load that finds those cached by a read has none. */
-function lacksAttributes({ request: { task, record, stored }, outcome }: Stored): boolean {
-  return !outcome.filled && task.record && !(stored ?? record).attributes;
+function lacksAttributes({ request: { task, record, stored, refusal }, outcome }: Stored): boolean {
+  return !outcome.filled && task.record && !refusal && !(stored ?? record).attributes;
 }

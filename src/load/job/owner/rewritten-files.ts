@@ -1,0 +1,120 @@
+/**
+ * Some gateways keep an ETag when the bytes change, and report only another time. Cached segments are named by the
+ * version, so a load would take the old ones for the new. Therefore the record of a cached file gets another time
+ * only after its cached segments were compared with the store's bytes.
+ *
+ * Other bytes fail the file. They cannot be stored beside the old ones, which snapshots and open files may need.
+ */
+import { gather } from '../../../base/calls/peer-call.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
+import { RingloadError } from '../../../base/errors.ts';
+import type { PeerId } from '../../../base/ids.ts';
+import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
+import { ownersOfCopies } from '../../../base/model/copies.ts';
+import { isOtherTime } from '../../../base/model/file-time.ts';
+import type { ReadPlacement } from '../../../base/model/placement.ts';
+import { asAbortSignal } from '../../../base/stop-signal.ts';
+import { isCorrupt, type FileRecord } from '../../../cache/file-catalog.ts';
+import {
+  segmentKeysOf,
+  segmentLengthOf,
+  type Crc32c,
+  type SegmentKey,
+} from '../../../cache/segment-cache.ts';
+import type { UnderStores } from '../../../stores/under-store.ts';
+import { sumOfRange } from '../../../versions/loads/store-sums.ts';
+import type { OldVersionsOptions } from './old-versions.ts';
+import type { Work } from './task-work.ts';
+
+const KEY_MAX_COUNT = 1000;
+const READS_AT_ONCE = 8;
+
+export interface RewrittenFilesOptions extends Pick<OldVersionsOptions, 'recordAt'> {
+  readonly stores: Pick<UnderStores, 'storeOf'>;
+  readonly placement: () => ReadPlacement;
+  /** The CRC32C of each segment at a peer; null for one that it lacks. */
+  readonly sumsAt: (
+    peer: PeerId,
+    keys: readonly SegmentKey[],
+  ) => Promise<readonly (number | null)[]>;
+  readonly crc32c: Crc32c;
+}
+
+/** Whether the store has written a file again under the version that is cached. */
+export function isRewritten(known: FileRecord, wanted: FileRecord): boolean {
+  if (known.version !== wanted.version || wanted.sizeBytes === 0 || isCorrupt(known)) return false;
+  return known.sizeBytes !== wanted.sizeBytes || isOtherTime(known.mtimeMs, wanted.mtimeMs);
+}
+
+/** @throws conflict if a cached segment differs from the store's; peer_unreachable, ufs_* */
+export async function checkRewritten(
+  options: RewrittenFilesOptions,
+  work: Work,
+  known: FileRecord,
+): Promise<void> {
+  const { record, meter } = work;
+  const { path, version, sizeBytes, segmentSizeBytes } = record;
+  if (await isCheckedAtSource(options, work)) return;
+  const ended = new AbortController();
+  const signal = AbortSignal.any([asAbortSignal(work.signal), ended.signal]);
+  const store = options.stores.storeOf(path);
+  // A load takes no segment of another length.
+  const before = { sizeBytes: known.sizeBytes, segmentSizeBytes };
+  const keys = [...segmentKeysOf(record)].filter(
+    ({ index }) => segmentLengthOf(before, index) === segmentLengthOf(record, index),
+  );
+  while (keys.length > 0) {
+    const cached = await cachedSums(options, known, keys.splice(0, KEY_MAX_COUNT));
+    await forEachAtOnce([...cached], READS_AT_ONCE, async ([{ index }, sums]) => {
+      const [offset, length] = [index * segmentSizeBytes, segmentLengthOf(record, index)];
+      const range = { path, version, sizeBytes, offset, length };
+      const sum = await sumOfRange(store, range, options.crc32c, signal);
+      meter?.('ufs', length);
+      if (sums.some((each) => each !== sum)) throw otherBytesError(record);
+    }).catch((thrown: unknown) => {
+      ended.abort();
+      throw thrown;
+    });
+  }
+}
+
+/** So the store is read once, however many homes a file has. */
+async function isCheckedAtSource(
+  { recordAt }: RewrittenFilesOptions,
+  { task, record }: Work,
+): Promise<boolean> {
+  const source = task.copy ? task.sources[0] : undefined;
+  const theirs = source && (await recordAt(source, record.path).catch(() => undefined));
+  return !!theirs && theirs.version === record.version && !isRewritten(theirs, record);
+}
+
+/** Of the segments that some member has. One that no owner has may still be at a former owner. */
+async function cachedSums(
+  { placement: placementNow, sumsAt }: RewrittenFilesOptions,
+  known: FileRecord,
+  keys: readonly SegmentKey[],
+): Promise<Map<SegmentKey, number[]>> {
+  const placement = placementNow();
+  const found = new Map<SegmentKey, number[]>();
+  const isAsked = (peer: PeerId): boolean => peer === placement.self || placement.isReachable(peer);
+  const ask = async (peersOf: (key: SegmentKey) => readonly PeerId[]): Promise<void> => {
+    const byPeer = groupBy(keys, (key) => (found.has(key) ? [] : peersOf(key).filter(isAsked)));
+    const { failed } = await gather([...byPeer.keys()], async (peer) => {
+      const asked = byPeer.get(peer) ?? [];
+      const sums = await sumsAt(peer, asked);
+      for (const [at, key] of asked.entries())
+        if (typeof sums[at] === 'number') found.getOrInsert(key, []).push(sums[at]);
+    });
+    if (failed.length > 0)
+      throw new RingloadError('peer_unreachable', `no checksums came from ${failed.join(', ')}`);
+  };
+  const { path, segmented } = known;
+  await ask(({ index }) => ownersOfCopies(placement, { path, index, segmented }, known));
+  await ask(() => placement.members);
+  return found;
+}
+
+function otherBytesError({ path, version }: FileRecord): RingloadError {
+  const message = `${path} has other bytes than the cached ones, but its store still reports the version ${version}: load it with --reload, which also changes it in existing snapshots, or write it under another name`;
+  return new RingloadError('conflict', message, { details: { final: true } });
+}
