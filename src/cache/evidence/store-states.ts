@@ -120,6 +120,12 @@ export class StoreStates {
     return this.#askedMsOf(file) === NEVER;
   }
 
+  /** Whether the store has shown these bytes with a later time. Its listings and lookups may differ by a second. */
+  hasLaterTime({ path, version, sizeBytes, mtimeMs }: FileState): boolean {
+    const differsAt = (atMs: number) => this.differs({ path, version, sizeBytes, mtimeMs: atMs });
+    return differsAt(mtimeMs + 1000) && !differsAt(Infinity);
+  }
+
   /** Whether a lookup has found other bytes or none, after the pass with this number had ended. */
   isContradicted(file: FileState, loadNumber: number): boolean {
     writeState(this.#state, 0, file);

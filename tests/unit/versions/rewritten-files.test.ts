@@ -2,6 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
+import { parsedLevel } from '../../../src/read/engine/door.ts';
 import { readAsThread } from '../../sim/cluster/thread-reads.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { ROOT, Story } from './support/story.ts';
@@ -78,6 +79,34 @@ test('rewritten files: lookups that are a second behind the listing are not repe
   await expectUpload(t, story, 10_000);
   t.is(story.ufs.statCount, statCount);
 });
+
+/** At each peer, the time in a listing, and then that of a read. */
+async function timesIn({ fleet }: Story): Promise<unknown[][]> {
+  const times = [];
+  for (const peer of fleet.running) {
+    const page = peer.services!.reader.browse({ prefix: `${ROOT}/`, delimiter: '/', limit: 1000 });
+    const { objects } = await fleet.settle('a listing', page.then(parsedLevel));
+    const [read] = await fleet.settle('a HEAD', head(peer, FILE));
+    times.push([objects.find(({ path }) => path === FILE)?.mtimeMs, read]);
+  }
+  return times;
+}
+
+for (const isLoaded of [true, false])
+  test(`rewritten files: listings and reads agree on a time that goes back, ${isLoaded ? 'after' : 'without'} a load`, async (t) => {
+    const story = await labelling(t);
+    upload(story, 10_000);
+    await story.load({ replicaCount: 3 });
+    upload(story, 30_000);
+    await story.fleet.pass(61_000);
+    await expectUpload(t, story, 30_000);
+    const mtimeMs = isLoaded ? 5000 : 10_000;
+    upload(story, mtimeMs);
+    if (isLoaded) await story.load({ replicaCount: 3 });
+    for (const [listed, read] of await timesIn(story)) t.is(listed, read);
+    if (!isLoaded) await story.fleet.pass(61_000);
+    for (const times of await timesIn(story)) t.deepEqual(times, [mtimeMs, mtimeMs]);
+  });
 
 const SEGMENTS = { segmentSizeBytes: 1024, replicaCount: 2 };
 const textOf = (end: string): string => 'a'.repeat(3000) + end;

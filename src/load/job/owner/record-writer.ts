@@ -5,11 +5,13 @@
 import { withPart } from '../../../base/model/part.ts';
 import { isSameCopies, withCopiesOf, type Copies } from '../../../base/model/copies.ts';
 import type { JobId } from '../../../base/ids.ts';
+import { isOtherTime } from '../../../base/model/file-time.ts';
 import { withAttributes } from '../../../base/model/object-attributes.ts';
 import {
   isCorrupt,
   isSameContent,
   nameOf,
+  rewrittenAt,
   withLinkTarget,
   withTimeOf,
   type FileCatalog,
@@ -144,12 +146,20 @@ export class RecordWriter {
 /** The record to store, given the record that may be known already: that one, if nothing changes. */
 function changed(known: FileRecord | undefined, record: FileRecord, reload: boolean): FileRecord {
   if (!known || !isSameContent(known, record)) return record;
-  const renewed = withTimeOf(known, record);
+  const renewed = retimed(known, record);
   const { attributes = renewed.attributes } = record;
   if (reload || isCorrupt(known)) return attributed(record, attributes);
   const isEnough = withCopiesOf(known, record) === known;
   const more = isEnough ? renewed : widened(known, record);
   return withLinkTarget(attributed(withPart(more, record.part), attributes), record.linkTarget);
+}
+
+/** A later pass decides the time, also an earlier one, as it does when homes merge their records. */
+function retimed(known: FileRecord, record: FileRecord): FileRecord {
+  const isLaterPass = (record.loadNumber ?? 0) > (known.loadNumber ?? 0);
+  return isLaterPass && isOtherTime(record.mtimeMs, known.mtimeMs)
+    ? rewrittenAt(known, record.mtimeMs)
+    : withTimeOf(known, record);
 }
 
 /** A load that has found the version of a doubted record in the store gives it its number. */

@@ -180,7 +180,7 @@ export class ServedLevels {
 
   /** Leaves in `records` those with which the objects are read. */
   async #asRead(page: NameLevel, { records, disputed }: PageRecords): Promise<NameLevel> {
-    const { loaded, guest } = this.#options;
+    const { loaded, guest, states } = this.#options;
     const differing = page.objects.filter((object) => {
       const { path } = object;
       const doubted = disputed.get(path);
@@ -188,6 +188,7 @@ export class ServedLevels {
       const borrowed = guest?.borrowed(path);
       const record = records.get(path) ?? borrowed;
       if (borrowed && borrowed.version !== record?.version) return true;
+      if (record && states.hasLaterTime(record)) return true;
       if (record) return !(hasSameBytes(record, object) && record.mtimeMs === object.mtimeMs);
       // A read that confirms a doubted record has its time.
       if (doubted && hasSameBytes(doubted, object) && doubted.mtimeMs !== object.mtimeMs)

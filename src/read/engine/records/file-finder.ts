@@ -118,6 +118,8 @@ export abstract class FileFinder {
         )
         .catch(asAbsence);
       const isAbsent = answer instanceof RingloadError;
+      // The threads may have the record with a time that the store has taken back.
+      if (!isAbsent && states.hasLaterTime(answer)) options.shared.forget(path);
       states.noteLookup(isAbsent ? path : answer, askedMs, horizon);
       if (isAbsent) throw answer;
       return answer;

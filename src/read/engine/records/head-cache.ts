@@ -12,7 +12,7 @@
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
-import { isLaterTime } from '../../../base/model/file-time.ts';
+import { isLaterTime, isOtherTime } from '../../../base/model/file-time.ts';
 import type { StoreStates } from '../../../cache/evidence/store-states.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
@@ -27,7 +27,7 @@ interface Entry {
   readonly object?: UfsObject;
   /** The version of the file's record at the time of the request. */
   readonly loadedVersion?: string | undefined;
-  /** The time in that record, if the question was for its attributes. */
+  /** The time in that record. */
   readonly loadedMs?: number | undefined;
   /** The file was forgotten. Responses to earlier questions are ignored. */
   readonly isForgotten?: true;
@@ -36,7 +36,7 @@ interface Entry {
 }
 
 interface Limits {
-  /** The version of the file's record. A response from before that load cannot contradict it. */
+  /** Both are of the file's record. A response from before that load cannot contradict it. */
   readonly loadedVersion?: string | undefined;
   readonly loadedMs?: number | undefined;
   /** Called when the store has found the file for this very call. */
@@ -91,10 +91,10 @@ export class HeadCache {
   }
 
   /** Whether {@link get} would respond from memory. */
-  has(path: string, maxAgeMs: number, { loadedVersion }: Limits): boolean {
+  has(path: string, maxAgeMs: number, limits: Limits): boolean {
     const entry = this.#entries.get(path);
     if (!entry || this.#clock.nowMs() - entry.askedMs >= maxAgeMs) return false;
-    if (isOutdated(entry, loadedVersion) || this.#mayLeadToForgotten(path, entry)) return false;
+    if (isOutdated(entry, limits) || this.#mayLeadToForgotten(path, entry)) return false;
     return !this.#states.differs(entry.object ?? path);
   }
 
@@ -171,8 +171,12 @@ export class HeadCache {
   }
 }
 
-function isOutdated(entry: Entry, loadedVersion: string | undefined): boolean {
+function isOutdated(entry: Entry, { loadedVersion, loadedMs }: Limits): boolean {
   if (entry.isForgotten === true) return true;
+  const { object } = entry;
+  const isNewTime = loadedMs !== undefined && loadedMs !== entry.loadedMs;
+  if (isNewTime && object && object.version === loadedVersion)
+    return isOtherTime(object.mtimeMs, loadedMs);
   return ![undefined, entry.loadedVersion, entry.object?.version].includes(loadedVersion);
 }
 

@@ -39,7 +39,8 @@ export class StoreLookups {
     record: FileRecord | undefined,
     maxAgeMs: number,
   ): Promise<FoundFile> {
-    const object = await this.#heads.get(path, maxAgeMs, { loadedVersion: record?.version });
+    const limits = { loadedVersion: record?.version, loadedMs: record?.mtimeMs };
+    const object = await this.#heads.get(path, maxAgeMs, limits);
     return this.confirmed(object, record);
   }
 
