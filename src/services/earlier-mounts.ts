@@ -16,7 +16,7 @@ export function needsExpiries(release: string | undefined): boolean {
 export function watchExpiries(
   root: string,
   bounds: Pick<AgeBounds, 'borderOf'>,
-  clock: Clock,
+  clock: Pick<Clock, 'nowMs'>,
 ): (state: ClusterState) => string[] {
   const toldAtMs = new Map<string, number>();
   return (state) => {

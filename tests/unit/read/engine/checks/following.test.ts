@@ -5,6 +5,7 @@ import type { Command } from '../../../../../src/cluster/state/commands.ts';
 import { parsedLevel } from '../../../../../src/read/engine/door.ts';
 import { statAsThread } from '../../../../sim/cluster/thread-reads.ts';
 import type { FleetPeer } from '../../../../sim/fleet/fleet-peer.ts';
+import { watchExpiries } from '../../../../../src/services/earlier-mounts.ts';
 import { MOUNT } from '../../../../sim/cluster/sim-ufs.ts';
 import { PATHS, ROOT, Story } from '../../../versions/support/story.ts';
 
@@ -276,6 +277,17 @@ test('checks: a store with its own order confirms files by its pages too', async
   const counts = counting(story);
   await readAll(story, story.second, paths);
   t.like(counts, { list: 0, stat: 0 });
+});
+
+test('checks: a mount of 0.9.0 is told once in the bound that a loaded path has changed', async (t) => {
+  const story = await loaded(t);
+  const { bounds } = story.second.services!.records.states;
+  const clock = { nowMs: () => story.fleet.world.time.nowMs };
+  const watches = [MOUNT, `${ROOT}/sub`].map((root) => watchExpiries(root, bounds, clock));
+  const due = () => watches.flatMap((watch) => watch(story.state));
+  t.deepEqual(due(), []);
+  await story.fleet.pass(MINUTE_MS);
+  t.deepEqual([due(), due()], [[ROOT, `${ROOT}/sub`], []]);
 });
 
 test('checks: without an interval, as in a job, reads never ask the store', async (t) => {
