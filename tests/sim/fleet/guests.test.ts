@@ -185,6 +185,7 @@ for (const kind of [{}, { snapshot: true, keepSnapshots: 1, hasOneCopy: true }] 
   const what = 'snapshot' in kind ? 'a snapshot' : 'a load';
   test.serial(`guests: a lost member leaves them ${what}, also for a new one`, async (t) => {
     const scene = await open(t);
+    await scene.turnChecksOff();
     const [probed, unprobed] = [await scene.guest(), await scene.guest()];
     await scene.expire(await scene.load({ on: POOL, ...kind }));
     t.is(await scene.lackAt(probed), undefined);
@@ -539,6 +540,7 @@ test.serial(
   'guests: one serves freed files only while it is cut off, and outlives its host and the quorum',
   async (t) => {
     const scene = await open(t);
+    await scene.turnChecksOff();
     const guest = await scene.guest();
     await scene.load({ on: POOL });
     scene.isolated = guest.address;

@@ -18,7 +18,7 @@ async function play<T>(scene: SimScene, story: () => Promise<T>): Promise<T | 'n
 test.serial(
   `snapshots: a slow election shows nobody unpublished bytes (seed ${SEED})`,
   async (t) => {
-    const scene = new SimScene(SEED, { electionTicks: ELECTION_TICKS });
+    const scene = new SimScene(SEED, { isReadOnly: true, electionTicks: ELECTION_TICKS });
     await scene.formed();
     const story = async (): Promise<string> => {
       scene.store('slow/a', Buffer.from('published'));
@@ -37,7 +37,7 @@ test.serial(
 test.serial(
   `snapshots: a peer that has missed a removal takes no file for absent (seed ${SEED})`,
   async (t) => {
-    const scene = new SimScene(SEED, {});
+    const scene = new SimScene(SEED, { isReadOnly: true });
     await scene.formed();
     const keys = Array.from({ length: 12 }, (_, at) => `set/f${at}`);
     const publish = async (text: string): Promise<void> => {

@@ -28,10 +28,10 @@ function get({ restUrl }: Peer, target: string, hasBody = false) {
         const fields = ['content-type', 'x-content-type-options', 'retry-after'].map(
           (name) => all[name],
         );
-        resolve({
-          id,
-          response: { status, fields, body: JSON.parse(body.replace(id, '')) as unknown },
-        });
+        const timeless = body
+          .replace(id, '')
+          .replaceAll(/("(?:age|left)Ms":)\d+/g, (_, key: string) => `${key}0`);
+        resolve({ id, response: { status, fields, body: JSON.parse(timeless) as unknown } });
       }, reject);
     })
       .on('error', reject)
