@@ -30,6 +30,7 @@ runs=(
   "read $read_flags --size-kib 64 --count 4000 --only 'S3,nginx,S3 via another peer,REST,hub'"
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 3000 --size-kib 64'
   'images --pairs 3 --peers 1 --tools urllib3,fsspec --files 400 --size-kib 1024'
+  'gpu'
   'get --pairs 3'
   'fuse-changes --rounds 20'
   'resume'
@@ -58,6 +59,7 @@ needed=(
   .cache/bench-tools/{alluxio,bin/{s5cmd,rclone,juicefs}}
   .cache/bench-tools/lib/python*/site-packages/awscrt
   .cache/{model-servers,python-package,boto3}/bin/python
+  .cache/minio/bin/minio
   /usr/sbin/{nginx,nft} /usr/bin/{wrk,fio,java,keytool,time,fusermount3}
 )
 if (($# == 0)) && ! ls -d "${needed[@]}" >/dev/null; then

@@ -41,14 +41,30 @@ export async function ownCpuSeconds(pids: readonly number[]): Promise<number> {
   return times.reduce((sum, { ownSeconds }) => sum + ownSeconds, 0);
 }
 
+export interface ThreadUse {
+  readonly id: number;
+  readonly name: string;
+  readonly seconds: number;
+}
+
+/** CPU seconds of each thread so far. One that ends meanwhile is left out. */
+export async function threadUses(pid: number): Promise<ThreadUse[]> {
+  const uses: ThreadUse[] = [];
+  for (const id of await readdir(`/proc/${pid}/task`)) {
+    const [name, times] = await Promise.all([
+      readFile(`/proc/${pid}/task/${id}/comm`, 'latin1'),
+      cpuTimes(`${pid}/task/${id}`),
+    ]).catch(() => []);
+    if (name !== undefined && times)
+      uses.push({ id: Number(id), name: name.trimEnd(), seconds: times.ownSeconds });
+  }
+  return uses;
+}
+
 /** CPU seconds of the threads with such a name. */
 export async function secondsOfNamed(pid: number, name: RegExp): Promise<number> {
-  let seconds = 0;
-  for (const id of await readdir(`/proc/${pid}/task`)) {
-    const own = await readFile(`/proc/${pid}/task/${id}/comm`, 'latin1').catch(() => '');
-    if (name.test(own)) seconds += (await cpuTimes(`${pid}/task/${id}`)).ownSeconds;
-  }
-  return seconds;
+  const named = (await threadUses(pid)).filter((use) => name.test(use.name));
+  return named.reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
 /** Resident memory now. */

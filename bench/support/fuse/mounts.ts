@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { setPriority } from 'node:os';
 import { join, resolve } from 'node:path';
+import { unmountDevice } from '../../../src/fuse/kernel/system.ts';
 import type { DaemonStatus } from '../../../src/fuse/settings.ts';
 import { Child, cleanEnvironment } from '../../../tests/support/child.ts';
 import { DEFAULT_PROGRAM } from '../../../tests/support/cluster.ts';
@@ -129,24 +130,49 @@ async function startRingload(
 /** It reads only blocks that it has written itself, so the files are copied into it first. */
 async function startJuicefs(set: DataSet): Promise<System> {
   const home = join(set.home, 'juicefs');
-  const [meta, cacheDir] = [`sqlite3://${join(home, 'meta.db')}`, join(home, 'cache')];
-  const juicefs = (...words: string[]): Promise<string> =>
-    runToEnd([JUICEFS, '--no-agent', '--log-level', 'error', ...words], { VOLUME: meta });
-  const mount = async (): Promise<Mount> =>
-    mountBy(JUICEFS, join(home, 'mount'), [
-      ...['mount', '--no-usage-report', '--no-agent', '--no-syslog', '--read-only'],
-      ...['--metrics', `127.0.0.1:${await freePort()}`, '--backup-meta', '0'],
-      ...['--cache-dir', cacheDir, '--free-space-ratio', '0.01', '--readdir-cache'],
-      ...['attr', 'entry', 'dir-entry', 'open'].map((name) => `--${name}-cache=86400`),
-      ...['--open-cache-limit', String(2 * set.count + 100_000), meta],
-    ]);
+  const volume = juicefsVolume(home, set.count);
+  const mount = (): Promise<Mount> => volume.mount(['--read-only']);
   await makeOnce(home, async () => {
-    await juicefs('format', '--storage', 'file', '--bucket', `${home}/store/`, meta, 'bench');
-    await juicefs('sync', `${sourceOf(set)}/`, 'jfs://VOLUME/');
+    await volume.format(['--storage', 'file', '--bucket', `${home}/store/`]);
+    await volume.run('sync', `${sourceOf(set)}/`, 'jfs://VOLUME/');
     await using first = await mount();
-    await juicefs('warmup', first.path);
+    await volume.run('warmup', first.path);
   });
-  return { cacheDirs: [cacheDir], mount };
+  return { cacheDirs: [volume.cacheDir], mount };
+}
+
+export interface JuicefsVolume {
+  readonly cacheDir: string;
+  /** Runs a command, which knows the volume as `jfs://VOLUME/`. */
+  run(...words: string[]): Promise<string>;
+  format(flags: readonly string[]): Promise<string>;
+  mount(flags: readonly string[]): Promise<Mount>;
+}
+
+/** Its database, its cache and its mountpoint are in `home`. */
+export function juicefsVolume(
+  home: string,
+  fileCount: number,
+  env: NodeJS.ProcessEnv = {},
+): JuicefsVolume {
+  const [meta, cacheDir] = [`sqlite3://${join(home, 'meta.db')}`, join(home, 'cache')];
+  const run = (...words: string[]): Promise<string> =>
+    runToEnd([JUICEFS, '--no-agent', '--log-level', 'error', ...words], { ...env, VOLUME: meta });
+  return {
+    cacheDir,
+    run,
+    format: (flags) => run('format', ...flags, meta, 'bench'),
+    async mount(flags) {
+      const args = [
+        ...['mount', '--no-usage-report', '--no-agent', '--no-syslog', ...flags],
+        ...['--metrics', `127.0.0.1:${await freePort()}`, '--backup-meta', '0'],
+        ...['--cache-dir', cacheDir, '--free-space-ratio', '0.01', '--readdir-cache'],
+        ...['attr', 'entry', 'dir-entry', 'open'].map((name) => `--${name}-cache=86400`),
+        ...['--open-cache-limit', String(2 * fileCount + 100_000), meta],
+      ];
+      return mountBy(JUICEFS, join(home, 'mount'), args, env);
+    },
+  };
 }
 
 async function startRclone(set: DataSet): Promise<System> {
@@ -173,10 +199,15 @@ function localDirectory(set: DataSet): System {
 }
 
 /** Starts a program that mounts in the foreground. */
-async function mountBy(command: string, path: string, args: readonly string[]): Promise<Mount> {
+async function mountBy(
+  command: string,
+  path: string,
+  args: readonly string[],
+  env?: NodeJS.ProcessEnv,
+): Promise<Mount> {
   await mkdir(path, { recursive: true });
   const { dev } = statSync(path);
-  const child = await Child.start({ command, args: [...args, path], env: cleanEnvironment() });
+  const child = await Child.start({ command, args: [...args, path], env: cleanEnvironment(env) });
   await waitFor(() => statSync(path).dev !== dev, {
     what: `${command} to mount`,
     deadlineMs: 120_000,
@@ -190,7 +221,7 @@ async function mountBy(command: string, path: string, args: readonly string[]): 
     pids,
     peerPids: [],
     async [Symbol.asyncDispose]() {
-      await runToEnd(['fusermount3', '-uz', path]);
+      unmountDevice(path, true);
       await child.stop();
     },
   };

@@ -16,9 +16,10 @@ const missing = existsSync(PACKAGE_HOME)
 
 requires(missing)('python package: linter and type checker find nothing', async (t) => {
   t.timeout(540_000);
+  const files = ['--config', 'pyproject.toml', '.', '../bench/support/gpu'];
   for (const words of [
-    ['ruff', 'check', '--no-cache', '.'],
-    ['ruff', 'format', '--no-cache', '--check', '.'],
+    ['ruff', 'check', '--no-cache', ...files],
+    ['ruff', 'format', '--no-cache', '--check', ...files],
     ['mypy', '--cache-dir', resolve('.cache/mypy')],
   ]) {
     const [name = '', ...rest] = words;
