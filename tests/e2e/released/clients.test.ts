@@ -18,6 +18,8 @@ const PYTHON = resolve('.cache/python-package/bin/python');
 const NO_PYTHON = existsSync(PYTHON) ? undefined : 'tests/e2e/extended/install-python-package.sh';
 const name = nameOf(PREVIOUS);
 const SEGMENT_BYTES = 64 * 1024;
+/** A store inside the live one. A mount keeps the places of files only where it need not ask at each read. */
+const READ_ONLY = 'read-only';
 const FILES = { large: randomBytes(3 * SEGMENT_BYTES + 1), small: randomBytes(100) };
 
 let store: TempFolder;
@@ -26,9 +28,13 @@ let peer: string;
 
 test.before(async () => {
   store = await tempFolder('clients');
+  await mkdir(join(store.path, READ_ONLY));
   cluster = await Cluster.start({
     peers: 2,
-    mounts: [`file://${store.path},writes=live`],
+    mounts: [
+      `file://${store.path},writes=live`,
+      `file://${store.path}/${READ_ONLY},writes=refused`,
+    ],
     cacheCapacity: '128MiB',
     env: { RINGLOAD_LOAD_SEGMENT_SIZE_BYTES: SEGMENT_BYTES },
   });
@@ -170,9 +176,20 @@ requires(NO_FUSE ?? missingFor(PREVIOUS))(
     const program = releasedProgram(PREVIOUS);
     await using folder = await Folder.mount(peer, path, ['--write'], { program });
     await folder.sh('diff -r "$M" "$S"', { env: { S: local } });
-    await untilPlaced(folder, local);
     await folder.sh('cp "$M/large" "$M/draft" && mv "$M/draft" "$M/copy" && rm "$M/small"');
     t.is(await folder.sh('ls "$M"'), 'copy\nlarge\n');
     t.true(FILES.large.equals(await readFile(join(local, 'copy'))));
+  },
+);
+
+requires(NO_FUSE ?? missingFor(PREVIOUS))(
+  `clients of ${name}: a folder reads the cache of a peer by itself`,
+  async (t) => {
+    const { path, local } = await addDirectory(`${READ_ONLY}/${name}`);
+    await cluster.waitForState(await cluster.submit({ path }), 'SUCCEEDED');
+    await using folder = await Folder.mount(peer, path, [], { program: releasedProgram(PREVIOUS) });
+    await folder.sh('ls "$M"');
+    await untilPlaced(folder, local);
+    t.is((await folder.status()).counters.failedRequests, 0);
   },
 );
