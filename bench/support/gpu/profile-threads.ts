@@ -14,10 +14,18 @@ const folder = process.env['BENCH_PROFILE_FOLDER'] ?? '.';
 const threads = new Map<string, Start>([['main', () => Promise.resolve(startCpuProfile())]]);
 let stepEnd: PromiseWithResolvers<void> | undefined;
 
+/** V8 names a regular expression by its source without escaping it, and no viewer would open that. */
+function asJson(text: string): string {
+  return text.replaceAll(/(?<="functionName":)"(RegExp: .*?)"(?=,"lineNumber":)/g, (_, name) =>
+    JSON.stringify(name),
+  );
+}
+
 /** A thread that ends before the step does leaves no profile. */
 function profile(name: string, start: Start, ended: Promise<void>): void {
   Promise.all([start(), ended])
     .then(([handle]) => handle.stop())
+    .then(asJson)
     .then((text) => writeFileSync(join(folder, `${process.pid}-${name}.cpuprofile`), text))
     .catch(() => threads.delete(name));
 }
