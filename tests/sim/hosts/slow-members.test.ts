@@ -212,6 +212,8 @@ test.serial(
     const [two, one] = [scene.store('two'), scene.store('one')];
     await scene.loadMs('two', { replicaCount: 2 });
     await scene.loadMs('one', { replicaCount: 1 });
+    const { cache } = scene.leader()!.services!;
+    await scene.finish(cache.setRule(`${MOUNT}/one`, { freshness: 'immutable' }), 'a rule');
     const guest = scene.addGuest();
     await scene.advance(3000);
     const { host } = guest.services!.cluster.guests.follower!;

@@ -751,8 +751,9 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'read: an answer of the store is as young as its end',
     breaks: 'rules',
     file: 'read/engine/records/head-cache.ts',
-    find: 'this.#remember(path, { askedMs: nowMs, loadedVersion, object });',
-    replace: 'this.#remember(path, { askedMs: this.#clock.nowMs(), loadedVersion, object });',
+    find: 'this.#remember(path, { askedMs: nowMs, loadedVersion, loadedMs, object });',
+    replace:
+      'this.#remember(path, { askedMs: this.#clock.nowMs(), loadedVersion, loadedMs, object });',
     tests: ['unit/read/engine/records/freshness.test.js'],
   },
   {
