@@ -194,7 +194,7 @@ export class ThreadFiles {
       attempts.found = found;
       const store: StoreFacts = atStore
         ? {
-            partAtStore: main.partAtStore,
+            partAtStore: (...part) => main.partAtStore(...part),
             attributesAtStore: () => Promise.resolve(atStore.attributes),
           }
         : main;

@@ -22,13 +22,13 @@ function step(name: string): Promise<Result> {
   return run([PYTHON, 'tests/e2e/features/clients/boto3-steps.py', name], { env, deadlineS: 170 });
 }
 
-test('boto3: lists and reads what was loaded from SeaweedFS, also when that has lost it', async (t) => {
+test('boto3: lists and reads what was loaded from SeaweedFS, and a snapshot that it has lost', async (t) => {
   t.like(await step('fill'), PASSED);
   const { code, stderr } = await ringload(['load', `s3://${weed.bucket}/read`], { env: stage.env });
   t.is(code, 0, stderr);
   t.like(await step('read'), PASSED);
-  const rule = ['cache', 'rule', `s3://${weed.bucket}/read`, '--freshness', 'immutable'];
-  t.like(await ringload(rule, { env: stage.env }), { code: 0 });
+  const publish = ['load', `s3://${weed.bucket}/read`, '--snapshot'];
+  t.like(await ringload(publish, { env: stage.env }), { code: 0 });
   t.like(await step('read_lost'), PASSED);
 });
 
