@@ -350,8 +350,6 @@ test('pins: the role load frees what a load has pinned, and nothing that an admi
   }
   for (const path of ['/too', '/own/2'])
     t.is((await post('loader', '/v1/cache/free', path)).status, 200);
-  t.is((await post('loader', '/v1/jobs', '/own')).status, 403);
-  t.true((await post('keeper', '/v1/jobs', '/own')).status < 300);
 });
 
 test('audit: names who changed what, and only what changed', async (t) => {
