@@ -27,7 +27,7 @@ import { isPresent, type Announcement, type Member } from './records/member.ts';
 export const FIRST_FORMAT = 1;
 
 /** The newest format that this version reads and writes. */
-export const CLUSTER_FORMAT = 12;
+export const CLUSTER_FORMAT = 13;
 
 /** The oldest release that runs in one cluster with this version, and the newest format that it reads. */
 export const PREVIOUS_RELEASE = { version: '0.9.0', format: 12 } as const;
@@ -53,6 +53,9 @@ export const CHECKS_FORMAT = 12;
 
 /** From this format on, a failed job says whether it exceeds the capacity of the caches. */
 export const CAPACITY_FORMAT = 12;
+
+/** The first format in which a rollback stays, an age stays an age, and the newest starts decide a job's success. */
+export const DECISIONS_FORMAT = 13;
 
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
@@ -86,8 +89,8 @@ export function formatNeededBy(command: Command): number {
  * The formats that serve the command, best first. The cluster switches to the best one that every
  * running peer reads. Otherwise the command is applied as the previous release applies it.
  */
-export function formatsWantedBy(_command: Command): readonly number[] {
-  return [];
+export function formatsWantedBy(command: Command): readonly number[] {
+  return command.kind === 'snapshot.rollback' ? [DECISIONS_FORMAT] : [];
 }
 
 /** The error of a peer that meets a format which it does not read. */

@@ -1,4 +1,5 @@
 /** Peers of the previous release and of this build form one cluster while one replaces the other. */
+import { CLUSTER_FORMAT } from '../../../src/cluster/state/cluster-format.ts';
 import { expectBytesFromCache, expectLoaded } from '../fault/expect.ts';
 import { currentView, PATIENT, readSteadily } from '../fault/members.ts';
 import { Stage } from '../fault/stage.ts';
@@ -11,7 +12,7 @@ import { GONE, sizeAt, writableMounts, write } from './writes.ts';
 
 const test = requires(missingFor(PREVIOUS));
 
-test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back', async (t) => {
+test('rolling upgrade: with a secret no read, reload or write fails, at members and at a guest, and both can go back until the cluster uses a newer format', async (t) => {
   t.timeout(900_000);
   const released = releasedProgram(PREVIOUS);
   const env = {
@@ -52,7 +53,14 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   };
   const [first, second, third] = peers as [Peer, Peer, Peer];
 
+  const published = stage.addFiles({ count: 1 });
+  await (await stage.load(published, { snapshot: true })).succeeds();
+  // A rollback works beside the release, and otherwise begins this version's format.
+  const wantNewFormat = (): Promise<unknown> =>
+    first.api.json('POST', '/v1/snapshots/rollback', { path: published.path, id: 'current' });
+
   await upgradeUnderLoad(first, DEFAULT_PROGRAM);
+  await wantNewFormat();
   await writeEverywhere();
 
   const guest = await stage.cluster.addGuest('--label', 'pool=a');
@@ -70,6 +78,8 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   ] as const) {
     if (peer === guest) await replace(t, guest, program);
     else await upgradeUnderLoad(peer, program);
+    // Only the guest still runs the release, and that has to keep the way back open too.
+    if (peer === third) await wantNewFormat();
     await stage.cluster.waitFor(
       () => guest.api.json('GET', `/readyz?path=${model.path}`),
       'the files of the guest',
@@ -89,6 +99,11 @@ test('rolling upgrade: with a secret no read, reload or write fails, at members 
   t.is((await currentView(stage)).members.length, 3);
   t.notRegex(stage.cluster.logs(), /too old|protocol_version/);
 
-  await replace(t, second, released);
-  await expectBytesFromCache(t, stage, cached.keys, [second]);
+  await wantNewFormat();
+  await second.stop(60_000);
+  second.program = released;
+  await second.start();
+  const { code } = await stage.cluster.waitFor(() => second.exit, 'the release to refuse the data');
+  t.not(code, 0);
+  await second.waitForLog(new RegExp(`the cluster uses format ${CLUSTER_FORMAT}|newer version`));
 });
