@@ -64,6 +64,21 @@ def test_an_epoch_resumes_where_it_stopped(taken: int) -> None:
     assert list(resumed) == list(stream) != whole
 
 
+def test_the_later_epoch_wins_over_a_state_that_is_loaded_after_it() -> None:
+    stream, resumed = stream_of(), stream_of()
+    list(stream)
+    state = stream.state_dict()
+    stream.set_epoch(1)
+    resumed.set_epoch(1)
+    resumed.load_state_dict(state)
+    assert list(resumed) == list(stream) != []
+    # A loader that takes the new epoch for the end of the old one.
+    resumed.load_state_dict(state)
+    iter(resumed)
+    with pytest.warns(RuntimeWarning, match="nothing of epoch 1"):
+        resumed.set_epoch(2)
+
+
 def test_an_unused_iterator_leaves_the_state() -> None:
     stream, resumed = stream_of(), stream_of()
     whole = list(stream)

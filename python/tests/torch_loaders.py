@@ -114,6 +114,22 @@ def test_a_stateful_loader_resumes(workers: int, taken: int | None) -> None:
     assert list(loader) == following
 
 
+@pytest.mark.parametrize(("workers", "batch_size"), [(0, 50), (2, 50), (2, 60), (3, 233)])
+def test_the_next_epoch_follows_a_state_of_the_last_step(workers: int, batch_size: int) -> None:
+    def start() -> tuple[FileStream[tuple[str, str]], StatefulDataLoader]:
+        stream = FileStream(f"{BUCKET}/small", named, size=40, seed=5)
+        return stream, StatefulDataLoader(stream, batch_size, num_workers=workers, collate_fn=list)
+
+    stream, loader = start()
+    states = [loader.state_dict() for _ in loader]
+    stream, loader = start()
+    loader.load_state_dict(states[-1])
+    stream.set_epoch(1)
+    assert sorted(name for batch in loader for name, _ in batch) == [
+        f"{BUCKET}/{name}" for name in small_names()
+    ]
+
+
 def test_a_stream_does_not_tell_where_its_workers_are() -> None:
     stream: FileStream[bytes] = FileStream(PATHS[:10])
     list(DataLoader(stream, num_workers=2))

@@ -9,6 +9,7 @@ __lazy_modules__ = ["ringload.fs"]
 
 import hashlib
 import os
+import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from itertools import chain
@@ -157,9 +158,20 @@ class FileStream[Item](_WithPaths, IterableDataset[Item]):
         self._at: dict[str, int] | None = None
         #: The loaded state, until an iteration from it is asked for an item.
         self._resumed: Mapping[str, Any] | None = None
+        #: The epoch that has replaced a loaded state, until it is asked for an item.
+        self._unread: int | None = None
 
     def set_epoch(self, epoch: int) -> None:
         """Call it before each epoch: another order, the same on all ranks."""
+        if self._unread not in (None, epoch):
+            warnings.warn(
+                f"the loader has read nothing of epoch {self._unread}. Without workers, "
+                "StatefulDataLoader does so if it was saved at a last batch that is not full: "
+                "use a DataLoader, and save the state_dict of the stream",
+                RuntimeWarning,
+                stacklevel=2,
+            )
+            self._unread = None
         self._shared[EPOCH] = epoch
         if self._at is not None and self._at["epoch"] != epoch:
             self._at = self._resumed = None
@@ -178,7 +190,8 @@ class FileStream[Item](_WithPaths, IterableDataset[Item]):
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """The next iteration gives the rest of the state's epoch, unless :meth:`set_epoch` names
-        another one before it. Files that were given already are not read again.
+        another one after this call, or has named a later one. Files that were given already are
+        not read again.
 
         :raises ValueError: the state is of other files, or of another seed, rank or worker
         """
@@ -225,7 +238,10 @@ class FileStream[Item](_WithPaths, IterableDataset[Item]):
         if self._resumed is not None:
             # A worker may have inherited the state that its parent has loaded.
             self._check(self._resumed)
-        else:
+            # StatefulDataLoader passes a state on only now, and so after the caller's set_epoch.
+            if (epoch := int(self._shared[EPOCH])) > self._resumed["epoch"]:
+                self._resumed, self._unread = None, epoch
+        if self._resumed is None:
             self._at = None
         self._at = at = dict(self._at or self._start())
         self._shared[IN_WORKERS] = int(worker is not None)
@@ -239,6 +255,7 @@ class FileStream[Item](_WithPaths, IterableDataset[Item]):
         return self._items(rest, at, self._resumed)
 
     def _items(self, share: Sequence[int], at: dict[str, int], resumed: object) -> Iterator[Item]:
+        self._unread = None
         if resumed is not None and resumed is self._resumed:
             self._at, self._resumed = at, None
         paths = self._paths_to_read()
