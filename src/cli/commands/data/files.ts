@@ -26,6 +26,7 @@ import {
   tableLines,
 } from '../../text/format.ts';
 import { type ListedFile, shownFiles } from '../../get/shown-files.ts';
+import { splitPath } from '../../../stores/path.ts';
 import { wrongSpelling } from '../../snapshots/snapshot-names.ts';
 
 const SEGMENTS_SHOWN_MAX = 20;
@@ -92,6 +93,11 @@ export async function runGet(context: CliContext, input: CommandInput): Promise<
   const path = input.argument(0);
   const target = input.args[1];
   const [syncs, deletes] = [input.flag('sync'), input.flag('delete')];
+  if (target !== undefined && splitPath(target)) {
+    throw invalidArgument(
+      `'${target}' is not a local path, and get saves only to the local disk: to write to a store, copy at the S3 port or through a FUSE mount`,
+    );
+  }
   if (syncs && !input.flag('recursive')) throw invalidArgument('--sync needs -r');
   if (deletes && !syncs) throw invalidArgument('--delete needs -r --sync');
   if (deletes && !target) throw invalidArgument('--delete needs the local directory: name it');
