@@ -78,6 +78,8 @@ export interface StoreKind<Own extends Settings = Settings> {
   bucketOf?(mount: MountOf<Own>, env: Environment): BucketPlace;
   /** True: the mount is a bucket only by `bucket=NAME`, because released versions kept it from S3 clients. */
   isPrivate?(mount: MountOf<Own>, env: Environment): boolean;
+  /** True: some stores of this kind keep a version for other bytes, and its ranges obey `timed-versions.ts`. */
+  readonly mayKeepVersions?: true;
   /** The store can keep replaced objects. `silently`: by soft delete, which no response to a write shows. */
   readonly keepsReplaced?: 'with version ids' | 'silently';
   /** Released versions have its buckets, so no mount of a later kind takes their names. */

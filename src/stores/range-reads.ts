@@ -5,6 +5,7 @@
 import type { SumAlgorithm } from '../base/checksums/crc-combine.ts';
 import { invariant } from '../base/invariant.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
+import { isTimeOf } from '../base/model/timed-version.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';
 import type { ResponseHead } from '../base/net/http-head.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
@@ -22,6 +23,8 @@ export interface RangeRequest {
   readonly importer?: 'load' | 'admin' | undefined;
   /** The id under which the bucket keeps that version. Only the store sets it: see `kit/version-ids.ts`. */
   readonly versionId?: string;
+  /** An object with this time or a later one is another version. Only `timed-versions.ts` sets it. */
+  readonly beforeMs?: number;
   /** Size of the whole object as listed. A response with another size is refused. */
   readonly sizeBytes: number;
   readonly offset: number;
@@ -40,6 +43,14 @@ export interface RangeRequest {
   readonly lend?: LendMemory;
   /** A further store thread fails with the detail `needsSpool` in place of spooling the file. */
   readonly refusesSpool?: boolean;
+}
+
+/** Whether an object with the ETag of the range's version is that version, if it has this time. */
+export function hasTimeOf(
+  { version, beforeMs = Infinity }: RangeRequest,
+  mtimeMs: number,
+): boolean {
+  return mtimeMs < beforeMs && isTimeOf(version, mtimeMs);
 }
 
 /** Whether an import may have only the version that the store has now. People delete objects on purpose. */

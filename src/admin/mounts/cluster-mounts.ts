@@ -53,6 +53,7 @@ export function followClusterMounts(mounts: LiveMounts, options: FollowOptions):
     });
   };
   const update = (now: ClusterState): void => {
+    if (now.timedStores && now.timedStores !== mounts.timed) mounts.useTimed(now.timedStores);
     // Until the state is known to be newer than this start, it may lack mounts that the file has.
     if (seen || knowsStart(now, self, generation)) take(now);
   };

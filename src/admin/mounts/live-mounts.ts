@@ -12,7 +12,9 @@ import type { Logger } from '../../base/logger.ts';
 import type { MountRecord } from '../../cluster/state/records/mount-record.ts';
 import type { UfsConfig } from '../config/schema/schema.ts';
 import { MountTable } from '../../stores/mount-table.ts';
-import type { MountConfig } from '../../stores/mounts.ts';
+import { takesWrites, type MountConfig } from '../../stores/mounts.ts';
+import { kindOf } from '../../stores/table.ts';
+import { withTimedVersions, type TimedStores } from '../../stores/timed-versions.ts';
 import { canonicalRoot } from '../../stores/path.ts';
 import type { NamedMount, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { nameMounts } from '../../stores/bucket-names.ts';
@@ -56,6 +58,7 @@ export class LiveMounts implements UnderStores {
   #named: readonly NamedMount[] = [];
   #table = new MountTable([]);
   #turn: Promise<void> = Promise.resolve();
+  #timed: TimedStores = {};
   #isClosed = false;
 
   constructor(options: LiveMountsOptions) {
@@ -78,6 +81,16 @@ export class LiveMounts implements UnderStores {
   /** The same array until a mount changes. */
   get inForce(): readonly MountInForce[] {
     return this.#inForce;
+  }
+
+  get timed(): TimedStores {
+    return this.#timed;
+  }
+
+  /** It holds at once, also for the stores that are open. */
+  useTimed(timed: TimedStores): void {
+    this.#timed = timed;
+    for (const listener of this.#listeners) listener();
   }
 
   /** The mount as the cluster has it here, also where the configuration wins over it. */
@@ -183,8 +196,11 @@ export class LiveMounts implements UnderStores {
     this.#open.set(path, { key, store });
   }
 
-  #openStore(config: MountConfig): Promise<UnderStore> {
-    return this.#options.open(withoutRetired(config));
+  async #openStore(config: MountConfig): Promise<UnderStore> {
+    const store = await this.#options.open(withoutRetired(config));
+    // The conditions of writes have to name versions as the store does.
+    if (!kindOf(config.path)?.mayKeepVersions || takesWrites(config)) return store;
+    return withTimedVersions(store, () => this.#timed[config.path]);
   }
 
   #unusable(path: string, { code, message }: RingloadError): UnderStore {

@@ -57,6 +57,9 @@ export const CAPACITY_FORMAT = 12;
 /** The first format in which a rollback stays, an age stays an age, and the newest starts decide a job's success. */
 export const DECISIONS_FORMAT = 13;
 
+/** The first format in which a version can have the time of its file. */
+export const TIMED_FORMAT = 13;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
@@ -78,7 +81,7 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 }
 
 /** The kinds of commands that the previous release does not know. */
-const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {};
+const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = { 'mount.time': TIMED_FORMAT };
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {

@@ -4,6 +4,7 @@
  * States are immutable: `apply` returns a new one, so a reader may keep the state that it has. Equal
  * states are serialised to equal bytes on every peer.
  */
+import type { TimedStores } from '../../stores/timed-versions.ts';
 import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../../base/ids.ts';
 import { meantAmong } from '../../base/model/meant-job.ts';
@@ -73,6 +74,8 @@ export interface ClusterState extends SnapshotState, PinState {
   readonly guests?: GuestState;
   /** Absent if the switch to `CHECKS_FORMAT` has found none. */
   readonly sparedPins?: SparedPins;
+  /** Absent until a store has kept an ETag for other bytes. */
+  readonly timedStores?: TimedStores;
   /** Training jobs. Absent until the first one starts. */
   readonly namedJobs?: readonly NamedJob[];
 }
@@ -159,6 +162,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.claims.length > 0 && { claims: state.claims }),
     ...(state.guests && { guests: state.guests }),
     ...(state.sparedPins && { sparedPins: state.sparedPins }),
+    ...(state.timedStores && { timedStores: state.timedStores }),
     ...(state.namedJobs && { namedJobs: state.namedJobs }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
     ...(state.lastSnapshot > 0 && {
@@ -195,6 +199,7 @@ export function parseState(serialized: string): ClusterState {
     lastRun?: number;
     guests?: GuestState;
     sparedPins?: SparedPins;
+    timedStores?: TimedStores;
     namedJobs?: NamedJob[];
     pins?: PinState['pins'];
     claims?: PinState['claims'];
@@ -227,6 +232,7 @@ export function parseState(serialized: string): ClusterState {
     lastRun: raw.lastRun ?? 0,
     ...(raw.guests && { guests: raw.guests }),
     ...(raw.sparedPins && { sparedPins: raw.sparedPins }),
+    ...(raw.timedStores && { timedStores: raw.timedStores }),
     ...(raw.namedJobs && { namedJobs: raw.namedJobs }),
     pins: raw.pins ?? [],
     claims: raw.claims ?? [],

@@ -329,6 +329,8 @@ type Change =
       readonly atMs: number;
     }
   | { readonly kind: 'mount.add'; readonly mount: MountRecord }
+  /** The store has kept an ETag for other bytes, in a file of that time: see `stores/timed-versions.ts`. */
+  | { readonly kind: 'mount.time'; readonly path: string; readonly fromMs: number }
   | { readonly kind: 'mount.set'; readonly path: string; readonly changes: MountChanges }
   | {
       readonly kind: 'mount.remove';

@@ -4,6 +4,7 @@
  * A continuation token is the last key or group of its page, in base64. So every peer can continue a
  * listing, even after all peers were restarted.
  */
+import { asAtStore } from '../../base/model/timed-version.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import type { Field } from '../../base/http/header-map.ts';
 import {
@@ -220,7 +221,7 @@ function listed(object: BrowsedObject, base: string, withOwner: boolean): Listed
   return {
     key: path.slice(base.length),
     sizeBytes,
-    etag: entityTagOf(object),
+    etag: entityTagOf(asAtStore(object)),
     mtimeMs,
     storageClass,
     checksums,

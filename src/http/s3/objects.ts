@@ -2,6 +2,7 @@
  * GetObject and HeadObject with conditions, ranges and parts. Conditions are checked in the order of
  * RFC 9110.
  */
+import { asAtStore, storeVersionOf } from '../../base/model/timed-version.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { resolveRange, type ByteRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import {
@@ -113,7 +114,7 @@ export function verdictOf(
   headers: HeaderMap,
   prefix = '',
 ): ReturnType<typeof checkPreconditions> {
-  return checkPreconditions(record, {
+  return checkPreconditions(asAtStore(record), {
     ifMatch: withQuotes(headers.get(`${prefix}if-match`)),
     ifNoneMatch: withQuotes(headers.get(`${prefix}if-none-match`)),
     ifUnmodifiedSince: headers.get(`${prefix}if-unmodified-since`),
@@ -143,7 +144,7 @@ export function withQuotes(header: string): string {
 /** Undefined: the whole object. @throws S3Error if the range is outside the object */
 function rangeWithin(record: FileRecord, { range, headers }: ObjectCall): ByteRange | undefined {
   const { sizeBytes } = record;
-  if (!range || !ifRangeHolds(record, headers.get('if-range'))) return undefined;
+  if (!range || !ifRangeHolds(asAtStore(record), headers.get('if-range'))) return undefined;
   const within = resolveRange(range, sizeBytes);
   if (within) return within;
   throw new S3Error('InvalidRange', undefined, {
@@ -202,7 +203,7 @@ async function partOf(
   if (partNumber === undefined) return undefined;
   // An object that was not written by a multipart upload has one part: the whole object.
   // So has an empty one: the AWS CRT asks for its first part, which no store can place.
-  const hasParts = found.sizeBytes > 0 && /-\d+$/.test(found.version);
+  const hasParts = found.sizeBytes > 0 && /-\d+$/.test(storeVersionOf(found.version));
   const part = hasParts
     ? await store.partAtStore(found, partNumber).catch((thrown: unknown) => {
         const { code } = toRingloadError(thrown);
@@ -221,7 +222,7 @@ function identityOf(record: FileRecord): Field[] {
   // The AWS CLI fails without a date. A store that has none gets 1970, as in listings.
   const modified = lastModifiedOf(record) ?? 'Thu, 01 Jan 1970 00:00:00 GMT';
   return [
-    ['etag', entityTagOf(record)],
+    ['etag', entityTagOf(asAtStore(record))],
     ['last-modified', modified],
   ];
 }

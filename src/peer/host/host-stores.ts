@@ -66,7 +66,7 @@ export class HostStores implements Stores {
     this.#handleCalls(parts);
     closer.own('store thread', threads);
     mounted.onChange(() => {
-      threads.notify(calls.MOUNTS, mountsOfCluster(mounted));
+      threads.notify(calls.MOUNTS, { mounts: mountsOfCluster(mounted), timed: mounted.timed });
     });
     await mountPoints.rememberIn(
       await openNoteFile(join(settings.config.peer.dataDir, 'mount-points.json')),
@@ -104,6 +104,7 @@ export class HostStores implements Stores {
       lentMaxCount: Math.min(READ_MAX_MIB, Math.ceil(usableCpuCount() / CORES_PER_READ_MIB)),
       ufs,
       mounts: mountsOfCluster(mounted),
+      timed: mounted.timed,
       socketMaxCount: this.socketMaxCount,
       peers: { ...peerLimits, socketMaxCount: Math.ceil(descriptors.readers / 4 / maxCount) },
       directIo: lanes.directIo,

@@ -1,4 +1,5 @@
 /** What a store thread is started with, and the calls that connect its stores with the peer. */
+import type { TimedStores } from '../../stores/timed-versions.ts';
 import type { NearestEntry } from '../../stores/dependencies.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { Step } from '../../base/failpoint.ts';
@@ -22,6 +23,7 @@ export interface StoreThreadData {
   readonly ufs: UfsConfig;
   /** The mounts of the cluster. */
   readonly mounts: readonly MountRecord[];
+  readonly timed: TimedStores;
   /** Most sockets of all mounts together. */
   readonly socketMaxCount: number;
   readonly peers: FillParts['peers'];
@@ -34,7 +36,7 @@ export interface StoreThreadData {
   readonly hasFailpoints: boolean;
 }
 
-export const MOUNTS: CallName<readonly MountRecord[]> = 'mounts';
+export const MOUNTS: CallName<Pick<StoreThreadData, 'mounts' | 'timed'>> = 'mounts';
 /** Ends when the thread has opened its stores. */
 export const OPEN: CallName<undefined> = 'open';
 /** A page of names as JSON. */

@@ -55,6 +55,7 @@ const files = new TargetFiles(data.directIo, data.openFileMaxCount);
 let { mounts } = data;
 let opened: Promise<void> | undefined;
 
+mounted.useTimed(data.timed);
 lowerPriority(NICENESS.readers);
 if (data.hasFailpoints) {
   setFailpointHook((name): undefined => {
@@ -62,7 +63,8 @@ if (data.hasFailpoints) {
   });
 }
 main.on(calls.MOUNTS, (changed) => {
-  mounts = changed;
+  ({ mounts } = changed);
+  mounted.useTimed(changed.timed);
   // Stores that are open follow at once, so that the requests of a removed mount end.
   if (opened) opened = mounted.use(mounts);
 });

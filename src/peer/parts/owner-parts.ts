@@ -1,4 +1,5 @@
 /** Opens this peer's part in loads as an owner: the executor of its tasks, and the moves of what it holds. */
+import { mountOf } from '../../stores/path.ts';
 import { sumOf } from '../../base/io/running-sum.ts';
 import { withoutSlow } from '../../base/model/placement.ts';
 import { nativeCrc32c } from '../../cache/io/checksums/native-crc32c.ts';
@@ -45,7 +46,7 @@ export function openExecutor(
     offered: repair.offered,
   });
   const news = openRunNews({ local, cluster });
-  const rewritten = rewrittenFilesOf({ local, cluster });
+  const rewritten = rewrittenFilesOf({ local, cluster, logger }, reads);
   const executor = new Executor({
     cache: local.cache,
     catalog: local.catalog,
@@ -157,10 +158,10 @@ function openRunNews({ local, cluster }: Pick<Wiring, 'local' | 'cluster'>): Run
   return news;
 }
 
-function rewrittenFilesOf({
-  local,
-  cluster,
-}: Pick<Wiring, 'local' | 'cluster'>): RewrittenFilesOptions {
+function rewrittenFilesOf(
+  { local, cluster, logger }: Pick<Wiring, 'local' | 'cluster' | 'logger'>,
+  reads: Context['reads'],
+): RewrittenFilesOptions {
   const { sums } = cluster.bindCalls(COPY_CALLS);
   return {
     stores: local.stores,
@@ -169,6 +170,12 @@ function rewrittenFilesOf({
     sumsAt: (peer, keys) =>
       peer === cluster.self ? sumsIn(local.cache, keys) : sums.ask(peer, keys),
     crc32c: nativeCrc32c,
+    timeVersions: (file, fromMs) => {
+      const path = mountOf(file, local.stores.mounts);
+      if (path === undefined || !reads.files.takesTimedVersion(file)) return undefined;
+      logger.warn('a store has kept an ETag for other bytes', { path: file });
+      return cluster.proposer.commit({ kind: 'mount.time', path, fromMs });
+    },
   };
 }
 

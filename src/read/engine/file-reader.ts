@@ -2,6 +2,7 @@
  * The files of the whole cluster in the main thread of any peer: it finds and lists them for the serving
  * threads and the routes, and reads the few that the peer needs for itself.
  */
+import { asAtStore } from '../../base/model/timed-version.ts';
 import { ownersOfCopies } from '../../base/model/copies.ts';
 import { withTimeout } from '../../base/clock.ts';
 import { SMALL_FILE_MAX_BYTES } from '../../base/model/small-file.ts';
@@ -93,7 +94,7 @@ export class FileReader extends FileFinder implements FileService {
 
   /** The only version that a copy may take. Undefined: whichever the store has. @throws as `find` */
   async versionOfCopy(path: string): Promise<string | undefined> {
-    return this.isLive(path) ? undefined : (await this.find(path)).version;
+    return this.isLive(path) ? undefined : asAtStore(await this.find(path)).version;
   }
 
   protected lookUp(

@@ -5,6 +5,7 @@
  * stays as it is: `W/"…"`. If the store sends no ETag, the version is `mtime:<seconds>`. Then a second
  * write within the same second is not noticed unless it changes the size.
  */
+import { storeVersionOf } from '../../base/model/timed-version.ts';
 
 const MTIME_PREFIX = 'mtime:';
 
@@ -20,7 +21,8 @@ export function isTimeVersion(version: string): boolean {
 }
 
 /** The condition with which the store refuses (412) to read any other version. */
-export function conditionHeader(version: string): Record<string, string> {
+export function conditionHeader(given: string): Record<string, string> {
+  const version = storeVersionOf(given);
   if (isTimeVersion(version)) {
     const time = new Date(Number(version.slice(MTIME_PREFIX.length)) * 1000);
     return { 'if-unmodified-since': time.toUTCString() };

@@ -46,6 +46,7 @@ export type S3Mount = MountOf<typeof settings>;
 export const S3: StoreKind<typeof settings> = {
   title: 'Amazon S3, or a store that speaks S3',
   schemes: ['s3'],
+  mayKeepVersions: true,
   keepsReplaced: 'with version ids',
   form: 's3://bucket[/prefix]',
   mayRefuseListing: true,

@@ -7,7 +7,8 @@
 import { RingloadError } from '../../base/errors.ts';
 import { attributesIn, fitInRecord } from '../../base/model/object-attributes.ts';
 import type { Failure } from '../retry.ts';
-import type { RangeRequest } from '../range-reads.ts';
+import { storeVersionOf } from '../../base/model/timed-version.ts';
+import { hasTimeOf, type RangeRequest } from '../range-reads.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import { bareEtag, conditionHeader, isTimeVersion, versionFrom } from '../kit/etags.ts';
 import { badResponse } from '../kit/failures.ts';
@@ -152,11 +153,17 @@ export class S3Protocol implements StoreProtocol {
 }
 
 /** @throws ufs_changed; ufs_bad_response without an ETag, or if a proxy has made it weak */
-function checkVersion(headers: Headers, { path, version }: RangeRequest): void {
+function checkVersion(headers: Headers, range: RangeRequest): void {
+  const { path } = range;
+  const version = storeVersionOf(range.version);
   const { etag, 'last-modified': time } = headers;
   const ofTime = (): string => (time ? versionFrom(undefined, mtimeMsIn(headers)) : '');
   const found = isTimeVersion(version) ? ofTime() : bareEtag(etag ?? '');
-  if (found === version) return;
+  if (found === version) {
+    const isTimed = version !== range.version || range.beforeMs !== undefined;
+    if (!isTimed || hasTimeOf(range, mtimeMsIn(headers))) return;
+    throw new RingloadError('ufs_changed', `${path} was written again under the ETag ${etag}`);
+  }
   if (found === '' || found === `W/"${version}"`) {
     throw badResponse(`use the answer for ${path}`, 'it has no strong ETag');
   }

@@ -4,7 +4,7 @@
  * it.
  */
 import { sleep, type Clock } from '../../base/clock.ts';
-import { nameOf, withTimeOf } from '../../cache/file-catalog.ts';
+import { nameOf } from '../../cache/file-catalog.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import type { SweptCatalog } from '../swept-catalog.ts';
 import type { CheckedRecords, RecordChecker } from './record-checker.ts';
@@ -124,7 +124,8 @@ export class FlaggedRecords {
     return catalog.revise([...found.keys()], (record) => {
       const { path, version } = record;
       const object = found.get(path);
-      if (object?.version === version) return { ...withTimeOf(record, object), afterChange };
+      // The time stays, by which readers and loads notice a file that was written again.
+      if (object?.version === version) return { ...record, afterChange };
       if (!isInUse(this.#options.state.current, path)) return undefined;
       this.#waiting.delete(path);
       this.#outdated.add(path);

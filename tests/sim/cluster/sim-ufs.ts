@@ -2,6 +2,8 @@
  * The under store of a simulated cluster: objects with all the versions they ever had, and for
  * each process a way to it that is slow, refuses, breaks off, lies, or is cut.
  */
+import { storeVersionOf } from '../../../src/base/model/timed-version.ts';
+import { hasTimeOf } from '../../../src/stores/range-reads.ts';
 import { setMaxListeners } from 'node:events';
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, type ErrorCode } from '../../../src/base/errors.ts';
@@ -339,7 +341,10 @@ export class SimUfs {
     if (refusal) throw new RingloadError(refusal, `cannot read ${range.path}`);
     const now = this.current(range.path);
     if (!now) throw new RingloadError('ufs_not_found', `${range.path} does not exist`);
-    const isAsked = now.version === range.version && now.sizeBytes === range.sizeBytes;
+    const isAsked =
+      now.version === storeVersionOf(range.version) &&
+      now.sizeBytes === range.sizeBytes &&
+      hasTimeOf(range, now.mtimeMs);
     const isIgnored =
       this.#world.bug?.ignoresVersions === true && now.sizeBytes >= range.offset + range.length;
     if (!isAsked && !isIgnored)

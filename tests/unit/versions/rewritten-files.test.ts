@@ -1,7 +1,7 @@
 /** Objects that are written again and keep their version. */
 import test, { type ExecutionContext } from 'ava';
 import type { ObjectAttributes } from '../../../src/base/model/object-attributes.ts';
-import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
+import { asAtStore } from '../../../src/base/model/timed-version.ts';
 import { parsedLevel } from '../../../src/read/engine/door.ts';
 import { readAsThread } from '../../sim/cluster/thread-reads.ts';
 import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
@@ -111,9 +111,13 @@ for (const isLoaded of [true, false])
 const SEGMENTS = { segmentSizeBytes: 1024, replicaCount: 2 };
 const textOf = (end: string): string => 'a'.repeat(3000) + end;
 
-async function textAt({ fleet, second }: Story): Promise<string> {
+async function versionAt({ fleet, second }: Story): Promise<string> {
+  return (await fleet.settle('a HEAD', second.services!.reader.find(FILE))).version;
+}
+
+async function textAt({ fleet, second }: Story, path = FILE, peer = second): Promise<string> {
   const read = async () => {
-    const { body } = await readAsThread(second.services!, FILE);
+    const { body } = await readAsThread(peer.services!, path);
     return String(Buffer.concat(await Array.fromAsync(body)));
   };
   return fleet.settle('a read', read());
@@ -135,19 +139,71 @@ for (const [name, text, spec] of [
   ['a publication', textOf('1'), { ...SEGMENTS, snapshot: true }],
   ['a load of a longer file', `b${textOf('0')}`, SEGMENTS],
 ] as const)
-  test(`rewritten files: other bytes under the same version fail ${name} until a reload`, async (t) => {
+  test(`rewritten files: other bytes under the same ETag are a new version after ${name}`, async (t) => {
     const story = await Story.open(t, { checkIntervalMs: 0 });
     upload(story, 10_000, textOf('0'));
     await story.load(spec);
-    upload(story, 20_000, text);
-    for (let count = 0; count < 2; count++) {
-      const id = await story.submit(spec);
-      const job = () => story.state.jobs.get(id)!;
-      await story.fleet.until('its end', () => !isActiveState(job().state));
-      t.is(job().state, 'FAILED');
-      t.regex(JSON.stringify(job()), /data\/labels has other bytes .* --reload/);
-      await story.fleet.pass(5000);
+    const versions = new Set([await versionAt(story)]);
+    for (const [mtimeMs, each] of [
+      [20_000, text],
+      [30_000, textOf('2')],
+    ] as const) {
+      upload(story, mtimeMs, each);
+      await story.load(spec);
+      const readCount = story.ufs.gets.length;
+      await story.load(spec);
+      t.is(await textAt(story), each);
+      t.is(story.ufs.gets.length, readCount);
+      versions.add(await versionAt(story));
     }
-    await story.load({ ...spec, reload: true });
-    t.is(await textAt(story), text);
+    t.is(versions.size, 3);
   });
+
+test('rewritten files: an earlier snapshot keeps its bytes, and gets no others from the store', async (t) => {
+  const story = await Story.open(t);
+  const spec = { ...SEGMENTS, snapshot: true } as const;
+  upload(story, 10_000, textOf('0'));
+  await story.load(spec);
+  const { snapshot } = await story.fleet.settle('a HEAD', story.second.services!.reader.find(FILE));
+  upload(story, 20_000, textOf('1'));
+  await story.load(spec);
+  const old = `${ROOT}/.snapshot/${snapshot}/labels`;
+  t.is(await textAt(story, old), textOf('0'));
+  const range = { path: FILE, version: ETAG, sizeBytes: 3001, offset: 2048, length: 953 };
+  const bytes = story.second
+    .services!.stores.storeOf(ROOT)
+    .readRange(range, new AbortController().signal);
+  await t.throwsAsync(story.fleet.settle('a fill', Array.fromAsync(bytes)), {
+    code: 'ufs_changed',
+  });
+});
+
+for (const text of [textOf('1'), `b${textOf('0')}`])
+  test(`rewritten files: without a load, readers get ${text.length} other bytes within the bound`, async (t) => {
+    const story = await Story.open(t);
+    upload(story, 10_000, textOf('0'));
+    await story.load(SEGMENTS);
+    upload(story, 20_000, text);
+    for (let round = 0; round < 3; round++) {
+      await story.fleet.pass(61_000);
+      await timesIn(story);
+      for (const peer of story.fleet.running) t.is(await textAt(story, FILE, peer), text);
+    }
+  });
+
+test('rewritten files: the same bytes keep their ETag at the S3 port, and an open file goes on after the load', async (t) => {
+  const story = await Story.open(t);
+  const { fleet, second } = story;
+  upload(story, 10_000, textOf('0'));
+  await story.load(SEGMENTS);
+  upload(story, 20_000, textOf('0'));
+  await fleet.pass(61_000);
+  const { reader } = second.services!;
+  const opened = await fleet.settle('an open', reader.find(FILE));
+  t.is(asAtStore(opened).version, ETAG);
+  await story.load(SEGMENTS);
+  t.is(await versionAt(story), ETAG);
+  const again = await fleet.settle('a read', reader.findOpened(FILE, opened));
+  const { body } = await fleet.settle('a read', reader.open(again, { offset: 0, length: 3001 }));
+  t.is(String(Buffer.concat(await fleet.settle('its bytes', Array.fromAsync(body)))), textOf('0'));
+});

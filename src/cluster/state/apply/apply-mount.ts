@@ -33,6 +33,12 @@ export function setMount(state: ClusterState, { path, changes }: CommandOf<'moun
   return done({ ...state, mounts: new Map(state.mounts).set(path, mount) }, { mount });
 }
 
+/** Also for a store of the configuration. */
+export function timeMount(state: ClusterState, { path, fromMs }: CommandOf<'mount.time'>): Applied {
+  if (fromMs >= (state.timedStores?.[path] ?? Infinity)) return done(state, undefined);
+  return done({ ...state, timedStores: { ...state.timedStores, [path]: fromMs } }, undefined);
+}
+
 /**
  * Ends the loads and schedules below the mount, and frees what is cached of it, pinned data as well: another store
  * may be mounted at the same path later, and nothing of this one may be taken for its data. Mounts

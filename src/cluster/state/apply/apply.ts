@@ -28,7 +28,7 @@ import {
   useFormat,
 } from './apply-member.ts';
 import { withLoadedPaths, type LoadNotes } from './apply-loaded.ts';
-import { addMount, removeMount, setMount } from './apply-mount.ts';
+import { addMount, removeMount, setMount, timeMount } from './apply-mount.ts';
 import {
   claim,
   endPin,
@@ -186,6 +186,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return addMount(state, command);
     case 'mount.set':
       return setMount(state, command);
+    case 'mount.time':
+      return timeMount(state, command);
     case 'mount.remove':
       return followedBy(withEndedRuns, removeMount(state, command));
     case 'changes.add':

@@ -3,7 +3,9 @@
  * version, so a load would take the old ones for the new. Therefore the record of a cached file gets another time
  * only after its cached segments were compared with the store's bytes.
  *
- * Other bytes fail the file. They cannot be stored beside the old ones, which snapshots and open files may need.
+ * Other bytes need another version, because snapshots and open files may need the old ones. So the cluster learns
+ * that the store keeps ETags (`stores/timed-versions.ts`), and the leader looks the file up again. Where versions
+ * cannot have times, the file fails.
  */
 import { gather } from '../../../base/calls/peer-call.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
@@ -13,6 +15,7 @@ import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
 import { ownersOfCopies } from '../../../base/model/copies.ts';
 import { isOtherTime } from '../../../base/model/file-time.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
+import { storeVersionOf } from '../../../base/model/timed-version.ts';
 import { asAbortSignal } from '../../../base/stop-signal.ts';
 import { isCorrupt, type FileRecord } from '../../../cache/file-catalog.ts';
 import {
@@ -38,6 +41,8 @@ export interface RewrittenFilesOptions extends Pick<OldVersionsOptions, 'recordA
     keys: readonly SegmentKey[],
   ) => Promise<readonly (number | null)[]>;
   readonly crc32c: Crc32c;
+  /** Resolves when the store gives files from this time on a timed version. Undefined: it cannot. */
+  readonly timeVersions: (path: string, fromMs: number) => Promise<unknown> | undefined;
 }
 
 /** Whether the store has written a file again under the version that is cached. */
@@ -46,7 +51,7 @@ export function isRewritten(known: FileRecord, wanted: FileRecord): boolean {
   return known.sizeBytes !== wanted.sizeBytes || isOtherTime(known.mtimeMs, wanted.mtimeMs);
 }
 
-/** @throws conflict if a cached segment differs from the store's; peer_unreachable, ufs_* */
+/** @throws ufs_changed or conflict if the store has other bytes; peer_unreachable, no_leader, ufs_* */
 export async function checkRewritten(
   options: RewrittenFilesOptions,
   work: Work,
@@ -54,6 +59,7 @@ export async function checkRewritten(
 ): Promise<void> {
   const { record, meter } = work;
   const { path, version, sizeBytes, segmentSizeBytes } = record;
+  if (known.sizeBytes !== sizeBytes) await giveNewVersion(options, record);
   if (await isCheckedAtSource(options, work)) return;
   const ended = new AbortController();
   const signal = AbortSignal.any([asAbortSignal(work.signal), ended.signal]);
@@ -70,12 +76,26 @@ export async function checkRewritten(
       const range = { path, version, sizeBytes, offset, length };
       const sum = await sumOfRange(store, range, options.crc32c, signal);
       meter?.('ufs', length);
-      if (sums.some((each) => each !== sum)) throw otherBytesError(record);
+      if (sums.every((each) => each === sum)) return;
+      await giveNewVersion(options, record);
+      throw otherBytesError(record);
     }).catch((thrown: unknown) => {
       ended.abort();
       throw thrown;
     });
   }
+}
+
+/** Returns only if the file cannot get one. @throws ufs_changed */
+async function giveNewVersion(
+  { timeVersions }: RewrittenFilesOptions,
+  { path, version, mtimeMs }: FileRecord,
+): Promise<void> {
+  const canHaveOne = mtimeMs > 0 && storeVersionOf(version) === version;
+  const timing = canHaveOne && timeVersions(path, 1000 * Math.floor(mtimeMs / 1000));
+  if (!timing) return;
+  await timing;
+  throw new RingloadError('ufs_changed', `${path} has other bytes under the ETag ${version}`);
 }
 
 /** So the store is read once, however many homes a file has. */

@@ -131,8 +131,10 @@ export class Differences {
   }
 
   /** @throws no_leader */
-  async #enter(proved: Difference[], afterChange: number): Promise<Difference[]> {
+  async #enter(found: Difference[], afterChange: number): Promise<Difference[]> {
     const { order, onEntered } = this.#options;
+    // A record with the store's version has to stay, or readers would take its bytes for the new ones.
+    const proved = found.filter(({ record, object }) => record.version !== object?.version);
     const drafts = proved
       .filter(({ record: { path } }) => !this.#entering.has(path) && this.follows(path))
       .map((difference) => this.#draftOf(difference, afterChange));

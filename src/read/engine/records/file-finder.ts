@@ -11,6 +11,7 @@ import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
+import { withTimedVersion } from '../../../base/model/timed-version.ts';
 import type { Freshness } from '../../../base/model/path-rule.ts';
 import { type FileRecord, type ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
@@ -43,6 +44,8 @@ import {
 } from './store-lookups.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import type { LookupBy } from '../../../base/http/lookup-by.ts';
+import { kindOf } from '../../../stores/table.ts';
+import { TIMED_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { KnowsLive } from '../../../cluster/state/live-stores.ts';
 
 export interface ReadThroughVersions {
@@ -133,7 +136,9 @@ export abstract class FileFinder {
     );
     const lastChange = (): number => options.loaded().changes.last;
     this.#test = new RecordTest({ ...options, states, lastChange }, this.#heads);
-    this.store = new StoreLookups(this.#heads, options.segmentSizeBytes);
+    this.store = new StoreLookups(this.#heads, options.segmentSizeBytes, (path) =>
+      this.takesTimedVersion(path),
+    );
     this.#records = new RecordSearch(
       options,
       (path) => this.#heads.peek(path) !== undefined,
@@ -166,18 +171,32 @@ export abstract class FileFinder {
     return this.#options.rules.live.has(path);
   }
 
+  /** Whether the file may get a version that has its time (`base/model/timed-version.ts`). */
+  takesTimedVersion(path: string): boolean {
+    const isKnown = this.#options.loaded().format >= TIMED_FORMAT;
+    return isKnown && kindOf(path)?.mayKeepVersions === true && !this.isLive(path);
+  }
+
   /**
    * For a client that got this version when it opened the file, so it is not tested. A live store is not asked again if the version is
    * the loaded one, or that of the store's last answer. Otherwise as `find`.
    */
   async findAgain(path: string, version: string): Promise<MarkedFile> {
-    if (!this.isLive(path)) return this.find(path, { opened: version });
+    if (!this.isLive(path))
+      return this.#asOpened(await this.find(path, { opened: version }), version);
     const { record } = await this.#records.find(path);
     const fact = this.#recordFactOf(record);
     if (fact === 'holds' && record?.version === version) return { ...record, source: 'catalog' };
     const seen = this.#heads.peek(path);
     const isKnown = seen?.version === version && fact !== 'corrupt';
     return isKnown ? this.store.confirmed(seen, record) : this.find(path);
+  }
+
+  /** A load that has compared a rewritten file gives it back the store's version. Its readers go on. */
+  #asOpened(found: MarkedFile, version: string): MarkedFile {
+    if (found.version === version) return found;
+    const opened = withTimedVersion(found, 'unchecked');
+    return opened.version === version ? this.store.fileOf(opened, found.part) : found;
   }
 
   /** What a read does if this is the best record of the file. */

@@ -1,4 +1,5 @@
 /** The ways in which `file-finder.ts` asks the store for a file. `head-cache.ts` remembers the responses. */
+import { besideRecord } from '../../../base/model/timed-version.ts';
 import type { Mark } from '../../../base/collections/change-marks.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
@@ -27,8 +28,14 @@ export interface MarkedFile extends FoundFile {
 export class StoreLookups {
   readonly #heads: HeadCache;
   readonly #segmentSizeBytes: number;
+  readonly #takesTimedVersion: (path: string) => boolean;
 
-  constructor(heads: HeadCache, segmentSizeBytes: number) {
+  constructor(
+    heads: HeadCache,
+    segmentSizeBytes: number,
+    takesTimedVersion: (path: string) => boolean,
+  ) {
+    this.#takesTimedVersion = takesTimedVersion;
     this.#heads = heads;
     this.#segmentSizeBytes = segmentSizeBytes;
   }
@@ -45,7 +52,9 @@ export class StoreLookups {
   }
 
   /** The same for an answer that the store has given. */
-  confirmed(object: UfsObject, record: FileRecord | undefined): FoundFile {
+  confirmed(answer: UfsObject, record: FileRecord | undefined): FoundFile {
+    const object =
+      record && this.#takesTimedVersion(answer.path) ? besideRecord(answer, record) : answer;
     const found = record && confirmedBy(object, record);
     if (found) return found;
     checkValidatorKept(object.path, record?.version, object.version);

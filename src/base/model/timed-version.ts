@@ -1,0 +1,63 @@
+/**
+ * Some gateways keep an ETag when the bytes change, and report only another time. Cached bytes are named by their
+ * version, so such a file needs a version that has its time too. There are two kinds:
+ *
+ * - `timed`: its store is known to keep ETags (`stores/timed-versions.ts`).
+ * - `unchecked`: the file is later than its record, and no load has compared the bytes yet. Most stores give other
+ *   bytes another ETag, so S3 clients get the store's own.
+ *
+ * The `-` keeps S3 clients from taking the version for an MD5.
+ */
+import { isLaterTime } from './file-time.ts';
+
+interface Versioned {
+  readonly version: string;
+  readonly sizeBytes: number;
+  readonly mtimeMs: number;
+}
+
+type Kind = 'timed' | 'unchecked';
+
+const SUFFIX = /-@(timed|unchecked):(\d+)$/;
+/** A store's listings and lookups may differ by so much. */
+const TIME_SLACK_MS = 1000;
+
+export function withTimedVersion<File extends Versioned>(file: File, kind: Kind): File {
+  return { ...file, version: `${file.version}-@${kind}:${Math.floor(file.mtimeMs / 1000)}` };
+}
+
+/** The version as the store knows it. */
+export function storeVersionOf(version: string): string {
+  return version.replace(SUFFIX, '');
+}
+
+/** The file as an S3 client gets it. */
+export function asAtStore<File extends Pick<Versioned, 'version'>>(file: File): File {
+  const { version } = file;
+  return SUFFIX.exec(version)?.[1] === 'unchecked'
+    ? { ...file, version: storeVersionOf(version) }
+    : file;
+}
+
+/** Whether an object with the ETag of the version and with this time is that version. 0: the store tells none. */
+export function isTimeOf(version: string, mtimeMs: number): boolean {
+  const seconds = SUFFIX.exec(version)?.[2];
+  if (seconds === undefined || mtimeMs === 0) return true;
+  return Math.abs(Math.floor(mtimeMs / 1000) - Number(seconds)) * 1000 <= TIME_SLACK_MS;
+}
+
+/** Whether the bytes of the record may be others than the object's, although their versions are equal. */
+export function mayBeRewritten(record: Versioned, object: Versioned): boolean {
+  if (record.version !== object.version || object.sizeBytes === 0) return false;
+  const isLater = isLaterTime(object.mtimeMs, record.mtimeMs + TIME_SLACK_MS);
+  return record.sizeBytes !== object.sizeBytes || (isLater && record.mtimeMs > 0);
+}
+
+/** The object under a version that cannot find the record's bytes by mistake. */
+export function besideRecord<File extends Versioned>(object: File, record: Versioned): File {
+  if (mayBeRewritten(record, object)) return withTimedVersion(object, 'unchecked');
+  // This peer has yet to learn what the record's load knew about the store.
+  const isBehind =
+    record.version !== object.version && storeVersionOf(record.version) === object.version;
+  return isBehind ? withTimedVersion(object, 'timed') : object;
+}
