@@ -1,9 +1,12 @@
 /** What it costs that a loaded path follows its store, and how late readers get a change. */
-import { open } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { ObjectSource, VirtualObject } from '../src/cli/sample/object-set.ts';
+import type { Folder } from '../tests/e2e/fuse/folder.ts';
+import type { Cluster } from '../tests/support/cluster.ts';
+import type { Peer } from '../tests/support/peer-process.ts';
 import { NumberedObjects } from '../tests/support/sample-objects.ts';
 import { ask } from './support/ask.ts';
 import { startBucket } from './support/bucket.ts';
@@ -11,12 +14,12 @@ import { numberOf } from './support/flags.ts';
 import { loadOn, mountFolder, s3UrlOf, startCluster } from './support/peers.ts';
 import { type Figure, hostLine, printFigures } from './support/report.ts';
 import { ownCpuSeconds, untilAtRest } from './support/usage.ts';
-import { runWrkOnObjects, WRK_EXCEPTION } from './support/wrk.ts';
+import { runWrkOnObjects, WRK_EXCEPTION, type WrkResult } from './support/wrk.ts';
 
 export const question = 'What does it cost to follow the store, and how late is a change?';
 export const exceptions = [WRK_EXCEPTION];
 
-const READS = { roundCount: 3, seconds: 4, connectionCount: 16, fileMaxCount: 10_000 };
+const READS = { seconds: 1, connectionCount: 16, fileMaxCount: 10_000 };
 const SIZE_BYTES = 64;
 const READER_COUNT = 14;
 /** A prime, so that the readers meet every file before any of them again. */
@@ -26,6 +29,28 @@ const BUSY_COUNT = 50;
 const keyOf = (number: number): string =>
   `o${String(number).padStart(NumberedObjects.DIGITS, '0')}`;
 
+interface Turn {
+  /** The processes whose CPU time counts. */
+  readonly pids: readonly number[];
+  readonly read: () => Promise<Pick<WrkResult, 'requestCount' | 'seconds'>>;
+}
+
+/** Each turn goes on with a shuffled epoch over all files. */
+function inMount({ path, pid }: Folder, count: number, peerPids: readonly number[]): Turn {
+  let position = 0;
+  const read = async (): ReturnType<Turn['read']> => {
+    const beganMs = performance.now();
+    let requestCount = 0;
+    const reader = async (): Promise<void> => {
+      for (; performance.now() < beganMs + 1000 * READS.seconds; requestCount++)
+        await readFile(join(path, keyOf((position = (position + STRIDE) % count))));
+    };
+    await Promise.all(Array.from({ length: READER_COUNT }, reader));
+    return { requestCount, seconds: (performance.now() - beganMs) / 1000 };
+  };
+  return { pids: [...peerPids, ...(pid === undefined ? [] : [pid])], read };
+}
+
 export async function run(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
@@ -34,7 +59,8 @@ export async function run(args: readonly string[]): Promise<void> {
       peers: { type: 'string', default: '1' },
       'latency-ms': { type: 'string', default: '100' },
       'idle-s': { type: 'string', default: '130' },
-      rows: { type: 'string', default: 'late,idle,cold,warm' },
+      'warm-s': { type: 'string', default: '130' },
+      rows: { type: 'string', default: 'late,idle,cold,warm,epochs' },
     },
   });
   const count = numberOf('objects', values.objects);
@@ -57,18 +83,19 @@ export async function run(args: readonly string[]): Promise<void> {
       return proceed();
     },
   });
-  await using cluster = await startCluster({
-    peers: numberOf('peers', values.peers),
-    mounts: [store.mount],
-    cacheCapacity: `${Math.ceil(1 + count / 100_000)}GiB`,
-  });
+  const start = (env = {}): Promise<Cluster> =>
+    startCluster({
+      peers: numberOf('peers', values.peers),
+      mounts: [store.mount],
+      cacheCapacity: `${Math.ceil(1 + count / 100_000)}GiB`,
+      env,
+    });
+  await using cluster = await start();
   let peer = await cluster.waitForLeader();
-  const pids = (): number[] => cluster.peers.map(({ pid }) => pid);
-  const restart = async (settings: Record<string, string> = {}): Promise<void> => {
-    for (const each of cluster.peers) {
-      each.settings = settings;
-      await each.restart('stop');
-    }
+  const pidsOf = ({ peers }: Cluster): number[] => peers.map(({ pid }) => pid);
+  const pids = (): number[] => pidsOf(cluster);
+  const restart = async (): Promise<void> => {
+    for (const each of cluster.peers) await each.restart('stop');
     peer = await cluster.waitForLeader();
     await untilAtRest(pids());
   };
@@ -92,10 +119,7 @@ export async function run(args: readonly string[]): Promise<void> {
     const readers = {
       member: sizeAt(s3UrlOf(peer)),
       guest: sizeAt(s3UrlOf(guest)),
-      mount: async (key: string): Promise<number> => {
-        await using file = await open(join(folder.path, key));
-        return (await file.readFile()).length;
-      },
+      mount: async (key: string) => (await readFile(join(folder.path, key))).length,
     };
     const figures = watch();
     const follow = async ([name, sizeOf]: [string, (key: string) => Promise<number>]) => {
@@ -143,23 +167,61 @@ export async function run(args: readonly string[]): Promise<void> {
     const rate: Figure = ['reads/s from then on', state.readCount - readsBefore, 0];
     printFigures('the first epoch after a pause, until it has full speed', [[...untilThen, rate]]);
   };
-  const warm = async (title: string, settings?: Record<string, string>): Promise<void> => {
-    await restart(settings);
-    const rounds: Figure[][] = [];
-    while (rounds.length <= READS.roundCount) {
-      const cpu = await ownCpuSeconds(pids());
-      const { requestCount, seconds } = await runWrkOnObjects({
-        ...READS,
-        endpoint: s3UrlOf(peer),
-        firstTarget: `/bench/${keyOf(0)}`,
-        count: Math.min(count, READS.fileMaxCount),
-      });
-      rounds.push([
-        ['reads/s', requestCount / seconds, 0],
-        ['CPU us/read', (1e6 * ((await ownCpuSeconds(pids())) - cpu)) / requestCount, 1],
+  /**
+   * The clusters take short turns for longer than the bound, so both meet the same noise. The checks of a whole bound
+   * then fall on half as many reads, which overstates their share.
+   */
+  const compare = async (title: string, turns: readonly [Turn, Turn]): Promise<void> => {
+    const totals = turns.map(() => ({ readCount: 0, seconds: 0, cpuSeconds: 0 }));
+    for (const { read } of [...turns, ...turns]) await read();
+    const untilMs = performance.now() + 1000 * numberOf('warm-s', values['warm-s']);
+    const figures = watch();
+    while (performance.now() < untilMs)
+      for (const at of [0, 1, 1, 0]) {
+        const [{ read, pids: ids }, total] = [turns[at]!, totals[at]!];
+        const cpuBefore = await ownCpuSeconds(ids);
+        const { requestCount, seconds } = await read();
+        total.cpuSeconds += (await ownCpuSeconds(ids)) - cpuBefore;
+        total.readCount += requestCount;
+        total.seconds += seconds;
+      }
+    const rates = totals.flatMap(({ readCount, seconds, cpuSeconds }, at): Figure[] => [
+      [`reads/s ${at ? 'without' : 'with'} checks`, readCount / seconds, 0],
+      [`CPU us/read ${at ? 'without' : 'with'} checks`, (1e6 * cpuSeconds) / readCount, 1],
+    ]);
+    printFigures(title, [[...rates, ...figures()]]);
+  };
+  const warm = async (): Promise<void> => {
+    await using unchecked = await start({ RINGLOAD_UFS_CHECK_INTERVAL_MS: 0 });
+    const [checkedPeer, uncheckedPeer] = [peer, await unchecked.waitForLeader()];
+    const storeLatencyMs = latencyMs;
+    latencyMs = 0;
+    await loadOn(uncheckedPeer, { path: 's3://bench' });
+    latencyMs = storeLatencyMs;
+    if (rows.includes('cold')) for (const each of unchecked.peers) await each.restart('stop');
+    await untilAtRest([...pids(), ...pidsOf(unchecked)]);
+    const atPort = (each: Peer, ids: number[]): Turn => ({
+      pids: ids,
+      read: () =>
+        runWrkOnObjects({
+          ...READS,
+          endpoint: s3UrlOf(each),
+          firstTarget: `/bench/${keyOf(0)}`,
+          count: Math.min(count, READS.fileMaxCount),
+        }),
+    });
+    if (rows.includes('warm'))
+      await compare('warm reads at the S3 port', [
+        atPort(checkedPeer, pids()),
+        atPort(uncheckedPeer, pidsOf(unchecked)),
       ]);
-    }
-    printFigures(title, rounds.slice(1));
+    if (!rows.includes('epochs')) return;
+    await using first = await mountFolder(checkedPeer, 's3://bench');
+    await using second = await mountFolder(uncheckedPeer, 's3://bench');
+    await compare('epochs in a mount', [
+      inMount(first, count, pids()),
+      inMount(second, count, pidsOf(unchecked)),
+    ]);
   };
 
   await loadOn(peer, { path: 's3://bench' });
@@ -169,10 +231,7 @@ export async function run(args: readonly string[]): Promise<void> {
   else if (rows.includes('idle')) await idle();
   replaced.clear();
   if (rows.includes('cold')) await cold();
-  if (rows.includes('warm')) {
-    await warm('warm reads');
-    await warm('warm reads without checks', { RINGLOAD_UFS_CHECK_INTERVAL_MS: '0' });
-  }
+  if (rows.includes('warm') || rows.includes('epochs')) await warm();
   console.log(
     `\n${hostLine()}\n${count} objects, ${values.peers} peers, a store of ${latencyMs} ms`,
   );
