@@ -30,6 +30,12 @@ export const ERROR_TABLE = {
     'the path of a load with `ifMissing` is on its way: send a new request in a second',
   ),
   limit_exceeded: t(409, 1, false, 'the principal has reached one of its limits'),
+  files_rejected: t(
+    409,
+    1,
+    false,
+    'a load has found exactly the files that a rollback has rejected',
+  ),
   payload_too_large: t(413, 2, false, 'the body or a field is over its limit'),
   range_not_satisfiable: t(416, 2, false, 'the byte range lies outside the file'),
   other_cluster: t(421, 75, true, 'the peer belongs to another cluster than the request names'),

@@ -41,6 +41,7 @@ import { shownFiles } from '../read/snapshots/shown-files.ts';
 import type { LimitsOf } from '../base/model/principal-limits.ts';
 import type { LockFiles } from '../load/job/snapshots/lock-files.ts';
 import { planImport } from '../load/job/snapshots/lock-plan.ts';
+import { whyWithheld } from '../load/job/snapshots/withheld-files.ts';
 import { requireLockable } from '../load/job/snapshots/lock-file.ts';
 
 export interface PlanServiceOptions
@@ -107,8 +108,12 @@ export class PlanService {
     const planOf = async (load: JobSpec, ms: number): Promise<LoadPlan> => {
       const set = load.snapshot ? publishedSetOf(state(), load.path) : undefined;
       const isLive = this.#options.rules.live.has(load.path);
-      const shown = set &&
-        files && { snapshot: set.current, pages: shownFiles(files, set, isLive) };
+      const shown: ShownFiles | undefined = set &&
+        files && {
+          snapshot: set.current,
+          pages: shownFiles(files, set, isLive),
+          ...(set.rejected && { whyWithheld: (found) => whyWithheld(state(), load, found) }),
+        };
       const plan = await this.#planOf(load, ms, signal, shown);
       const refusal = this.#refusalOfLimit(load, keepMs, plan.counters);
       const fits = plan.fits && !refusal;

@@ -149,12 +149,7 @@ export async function runSnapshotRollback(
       ? `the current snapshot of ${printable(snapshot.root)} is ${snapshot.id}`
       : `rolled ${printable(snapshot.root)} back to snapshot ${snapshot.id}; running training jobs keep the snapshot that they have mounted`,
     ...paused.map((it) =>
-      printable(
-        withPeer(
-          `the path's schedule is paused, so that it does not publish the same files again; ${resumeAdviceOf(it)}`,
-          context.peerFlag,
-        ),
-      ),
+      printable(withPeer(`the path's schedule is paused; ${resumeAdviceOf(it)}`, context.peerFlag)),
     ),
   ]);
   if (snapshot.warning) context.terminal.error(`ringload: warning: ${printable(snapshot.warning)}`);

@@ -77,7 +77,8 @@ export const snapshot: CommandSpec = {
     },
     {
       name: 'rollback',
-      summary: 'switch a path to another of its snapshots, and pause its schedule',
+      summary:
+        'switch a path to another of its snapshots, reject the files that readers leave, and pause its schedule',
       examples: [
         {
           line: 'snapshot rollback s3://bucket/data',

@@ -2,7 +2,11 @@
 import { shell } from '../../base/text/shell.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import type { JobStatus } from '../../load/job/report/job-status.ts';
-import { markerWarning, OUTSIDE_LINK_REMEDY } from '../../load/job/report/warnings.ts';
+import {
+  markerWarning,
+  OUTSIDE_LINK_REMEDY,
+  REPUBLISH_REMEDY,
+} from '../../load/job/report/warnings.ts';
 import { formatCount, plural } from './format.ts';
 
 export interface JobFailure {
@@ -20,6 +24,8 @@ export function failureOf(status: JobStatus): JobFailure | undefined {
   if (!failure) return undefined;
   const [first] = failure.code === 'partially_failed' ? failedFiles : [];
   const { code, message } = first ?? failure;
+  const end = code === 'files_rejected' ? message.indexOf(`; ${REPUBLISH_REMEDY}`) : -1;
+  if (end >= 0) return { code, reason: message.slice(0, end), remedy: message.slice(end + 2) };
   const reason = withoutRemedy(message, status).replace(`: ${OUTSIDE_LINK_REMEDY}`, '');
   const ofCause = message.endsWith(OUTSIDE_LINK_REMEDY)
     ? `${OUTSIDE_LINK_REMEDY}, then load it again`

@@ -85,6 +85,8 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = { 'mount.time':
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {
+  if (command.kind === 'job.submit' && command.spec.republish !== undefined)
+    return DECISIONS_FORMAT;
   return FORMAT_OF_KIND[command.kind] ?? PREVIOUS_RELEASE.format;
 }
 

@@ -3,10 +3,11 @@ import { shell } from '../../base/text/shell.ts';
 import { EVERY_PEER } from '../../base/model/copies.ts';
 import { formatIsoTime } from '../../base/text/iso-time.ts';
 import { formatExactDuration, formatExactSize } from '../../base/units.ts';
+import { settingsOf } from './load-fields.ts';
 import type { RecordedSpec } from './records/job-record.ts';
 
 /** A field that is absent gets no flag. */
-type Stated = Partial<RecordedSpec> & { readonly path: string };
+type Stated = Partial<RecordedSpec> & { readonly path: string; readonly reset?: true };
 
 /** The words of one field. */
 type Flag = (spec: Stated) => readonly string[];
@@ -22,7 +23,7 @@ const sizeOf = (bytes?: number) => (bytes === undefined ? bytes : formatExactSiz
 const noFlag: Flag = () => [];
 
 /** In the order of the command. A field without a row does not compile. */
-const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
+const FLAGS: Readonly<Record<keyof Stated, Flag>> = {
   path: ({ path, paths = [path] }) => [shell`${paths}`],
   paths: noFlag,
   fileFilterRegex: (it) => valued('--file-filter-regx', it.fileFilterRegex),
@@ -33,6 +34,8 @@ const FLAGS: Readonly<Record<keyof RecordedSpec, Flag>> = {
   modifiedAfterMs: (it) => valued('--modified-after', timeOf(it.modifiedAfterMs)),
   modifiedBeforeMs: (it) => valued('--modified-before', timeOf(it.modifiedBeforeMs)),
   snapshot: (it) => given('--snapshot', it.snapshot),
+  reset: (it) => given('--reset', it.reset),
+  republish: (it) => valued('--republish', it.republish),
   replicaCount: ({ replicaCount = 1, hasOneCopy, on }) => {
     if (on?.includes(EVERY_PEER)) return ['--replicas all'];
     return replicaCount > 1 || hasOneCopy ? valued('--replicas', replicaCount) : [];
@@ -73,4 +76,18 @@ export function loadCommandOf(spec: Stated, everyMs?: number): string {
   const every = everyMs === undefined ? [] : [`--every ${formatExactDuration(everyMs)}`];
   const words = Object.values(FLAGS).flatMap((flag) => flag(spec));
   return ['ringload load', ...words, ...every].join(' ');
+}
+
+/** The command of a publication with only the flags that choose its files. A load inherits the number of its snapshots, and its copies. */
+export function repeatCommandOf(spec: Stated): string {
+  const { path, ignoreNew, reset, republish } = spec;
+  const { keepSnapshots: _, ...settings } = settingsOf({ ...spec, replicaCount: 1 });
+  return loadCommandOf({
+    ...settings,
+    path,
+    snapshot: true,
+    ...(ignoreNew && { ignoreNew }),
+    ...(reset && { reset }),
+    ...(republish !== undefined && { republish }),
+  });
 }

@@ -167,6 +167,15 @@ const ROWS = {
         ignoreNew ? 'it ignores new files' : 'it does not ignore new files',
       ),
   },
+  republish: {
+    ...NO_OPTION,
+    gap: ({ republish }, asked) =>
+      gapIf(
+        asked.republish && asked.republish !== republish,
+        'snapshot',
+        `it does not publish the rejected files of ${asked.republish}`,
+      ),
+  },
   keepSnapshots: {
     gap: ({ keepSnapshots: count, owner }, asked) => {
       if (!asked.snapshot || asked.omitsKeptCount || count === undefined) return undefined;

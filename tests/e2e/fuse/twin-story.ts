@@ -1,6 +1,7 @@
 /** One seed of `twin.test.ts`, in a directory of its own. */
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
+import type { JobStatus } from '../../../src/load/job/report/job-status.ts';
 import type { SnapshotList } from '../../../src/contract/values.ts';
 import { Chance } from '../../sim/raft/chance.ts';
 import { Descriptor, MODES } from './twin-descriptors.ts';
@@ -143,6 +144,17 @@ export class Story {
     const rollsBack = chance.hit(0.4) && other;
     this.lines.push(rollsBack ? 'rollback' : JSON.stringify(request));
     if (rollsBack) await api.json('POST', '/v1/snapshots/rollback', { path, id: other.id });
-    else await cluster.waitForState(await cluster.submit(request), 'SUCCEEDED');
+    else await this.#load(request);
+  }
+
+  /** A load that finds rejected files is repeated, as its failure advises. */
+  async #load(request: { readonly path: string }): Promise<void> {
+    const { cluster } = this.#world;
+    const { api } = cluster.peers[0]!;
+    let id = await cluster.submit(request);
+    const { failure } = await api.json<JobStatus>('GET', `/v1/jobs/${id}?wait=60s`);
+    const [, republish] = /--republish (\S+)/.exec(failure?.message ?? '') ?? [];
+    if (republish) id = await cluster.submit({ ...request, republish });
+    await cluster.waitForState(id, 'SUCCEEDED');
   }
 }

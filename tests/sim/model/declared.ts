@@ -7,7 +7,14 @@ import type { ruleChange } from '../../../src/contract/requests.ts';
 import type { API_ROUTES } from '../../../src/http/rest/api/openapi.ts';
 import type { ParsedBy } from '../../../src/load/job/spec/fields.ts';
 import type { SpecField } from '../../../src/load/job/spec/spec-fields.ts';
-import { INDEXES, LABEL, MARKER, type LoadOption, type Step } from './manual/steps.ts';
+import {
+  INDEXES,
+  LABEL,
+  LAST_REJECTED,
+  MARKER,
+  type LoadOption,
+  type Step,
+} from './manual/steps.ts';
 
 type Changing = Exclude<(typeof API_ROUTES)[number]['name'], `GET ${string}`>;
 
@@ -242,6 +249,7 @@ export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   when: { values: [MARKER], warning: 'wait' },
   ifMissing: { values: [true], warning: null },
   reset: { values: [true], warning: null },
+  republish: { values: [LAST_REJECTED], warning: 'rejected' },
   ignoreNew: { values: [true], warning: 'new files' },
   bandwidth: { values: [800], warning: 'bandwidth', inSpec: 'bandwidthBps' },
   batchSize: { values: [1], warning: 'batch size' },

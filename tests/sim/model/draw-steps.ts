@@ -26,7 +26,10 @@ type Option = keyof typeof LOAD_OPTIONS | 'paths';
 
 const EVERYBODY = Object.keys(PEOPLE) as readonly Person[];
 const LOADERS = EVERYBODY.filter((it) => PEOPLE[it].role !== 'read');
-const OPTIONS = ['paths', ...Object.keys(LOAD_OPTIONS)] as readonly Option[];
+/** `draw-rollbacks.ts` adds `republish`. */
+const OPTIONS = ['paths', ...Object.keys(LOAD_OPTIONS)].filter(
+  (it) => it !== 'republish',
+) as readonly Option[];
 /** Of the kinds of steps, the share that a run favours. */
 const FAVOURED_SHARE = 0.3;
 const EXCLUSIVE = [

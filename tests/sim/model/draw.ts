@@ -12,6 +12,7 @@ import { Chance } from '../raft/chance.ts';
 import { StepDrawer, type DrawnKind } from './draw-steps.ts';
 import { drawStretch } from './draw-stretch.ts';
 import { withHandOvers } from './hand-over.ts';
+import { withRollbacks } from './draw-rollbacks.ts';
 import { withImports } from './draw-imports.ts';
 import { withNamedJobs } from './named-jobs.ts';
 import { withTags } from './draw-tags.ts';
@@ -70,7 +71,10 @@ export function drawRun(seed: number): Run {
   const hostCount = chance.pick([1, 1, 2, 3, 3, 3, 3, 3, 5, 5])!;
   const rounds = new RunDrawer(chance, hostCount, slotCountOf(seed)).draw();
   const drawn = [...rounds, ...drawTrial(new Chance(seed, 31), hostCount), ...ENDING];
-  const handed = withHandOvers(withNamedJobs(drawn, new Chance(seed, 35)), new Chance(seed, 33));
+  const handed = withHandOvers(
+    withNamedJobs(withRollbacks(drawn, new Chance(seed, 36)), new Chance(seed, 35)),
+    new Chance(seed, 33),
+  );
   const tagged = withImports(withTags(handed, new Chance(seed, 31)), new Chance(seed, 32));
   const switched = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
   const steps = [

@@ -126,22 +126,29 @@ export async function rollingBack<Shown extends { readonly id: string }>(
   const jobs = [...namedJobsOf(model)].filter(([, job]) => job.root === root);
   const left = model.snapshotsOf(root).find(({ current }) => current);
   const isQuiet = model.passes.size === 0;
+  // A load may end while the request is under way.
+  const note = (): void => model.rejected.beginRollback(model.snapshotsOf(root));
   const before = new Map(jobs.map(([by, job]) => [by, job.rolledBack]));
   for (const [by, job] of jobs) {
     job.rolledBack = 'maybe';
     model.snapshots.get(job.id)?.holders.delete(holderOf(by));
   }
-  const shown = await rollBack().catch((thrown: unknown) => {
-    const isRefused =
-      thrown instanceof Refusal && ['conflict', 'forbidden', 'not_found'].includes(thrown.code);
-    for (const [by, job] of isRefused ? jobs : []) {
-      job.rolledBack = before.get(by);
-      if (!job.rolledBack) model.snapshots.get(job.id)?.holders.add(holderOf(by));
-    }
-    throw thrown;
-  });
+  note();
+  model.watchers.add(note);
+  const shown = await rollBack()
+    .finally(() => model.watchers.delete(note))
+    .catch((thrown: unknown) => {
+      const isRefused =
+        thrown instanceof Refusal && ['conflict', 'forbidden', 'not_found'].includes(thrown.code);
+      for (const [by, job] of isRefused ? jobs : []) {
+        job.rolledBack = before.get(by);
+        if (!job.rolledBack) model.snapshots.get(job.id)?.holders.add(holderOf(by));
+      }
+      throw thrown;
+    });
   const { id } = shown;
   const chosen = model.snapshots.get(id);
+  if (isQuiet) model.rejected.endRollback(left, chosen);
   for (const [by, job] of isQuiet && left ? jobs : []) {
     const own = model.snapshots.get(job.id);
     if (own === left && numberOf(id) < numberOf(job.id) && differ(own, chosen))

@@ -74,8 +74,10 @@ export class Requests {
     const [stage, { rules }] = [this.#stage, this.#model];
     const { path } = request;
     switch (request.kind) {
-      case 'load':
-        return this.#model.asked.during(request.load, request.by, () => this.#load(request));
+      case 'load': {
+        const load = this.#model.rejected.withId(request.load);
+        return this.#model.asked.during(load, request.by, () => this.#load({ ...request, load }));
+      }
       case 'stop':
       case 'retry':
       case 'verify':

@@ -39,6 +39,7 @@ test.serial(
     await scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path, id: '1' });
     t.is(await scene.got('a'), 1);
     t.like(await scene.ask(ADMIN, 'POST /v1/snapshots/release', {}, hold), { released: true });
+    scene.store({ a: 4 });
     await scene.publish({ keepSnapshots: 1 });
     await scene.sleep(100);
     t.regex(String(await gotIn(id)), /^snapshot_lost/);

@@ -53,6 +53,7 @@ test.serial(
     const command = `${load} --replicas 2 --when _SUCCESS --keep-snapshots 5 --segment-size 1KiB --every 10m`;
     t.is(schedules[0]?.command, command);
 
+    scene.store({ a: 5 });
     const { warning } = await scene.publish(usual);
     t.regex(warning ?? '', /^the schedule of \S+ stays paused by the rollback: .* --every$/);
 

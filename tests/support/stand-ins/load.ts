@@ -131,6 +131,7 @@ export const DRIVER_STAND_INS = {
   takeNumber: ignore,
   markMissed: nothing,
   claim: ignore,
+  whyWithheld: ignore,
   onGiveUp: ignore,
 } satisfies Partial<DriverOptions>;
 

@@ -13,7 +13,15 @@ interface LoadFlag<Value = unknown> extends OptionSpec {
   readonly read?: (input: CommandInput, name: string) => Value;
 }
 type Flags<Field extends keyof SubmitRequest> = { [Name in Field]: LoadFlag<SubmitRequest[Name]> };
-type OwnField = 'keep' | 'snapshot' | 'keepSnapshots' | 'when' | 'ignoreNew' | 'reset' | 'from';
+type OwnField =
+  | 'keep'
+  | 'snapshot'
+  | 'keepSnapshots'
+  | 'when'
+  | 'ignoreNew'
+  | 'reset'
+  | 'republish'
+  | 'from';
 
 const bytesOf = (input: CommandInput, name: string) => input.bytes(name);
 const upTo = (max: number) => (input: CommandInput, name: string) =>
@@ -166,6 +174,10 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
     description:
       'forget the marker and the filters of the last snapshot, which a load otherwise keeps',
   },
+  republish: {
+    flags: '--republish <id>',
+    description: 'publish the files of this snapshot again, although a rollback has rejected them',
+  },
   from: {
     flags: '--from <file>',
     description:
@@ -178,7 +190,7 @@ const FLAG_GROUPS: Readonly<Record<string, string>> = {
   'Main options': '--snapshot --replicas --when --every --plan',
   'Which files':
     '--include --exclude --min-size --max-size --modified-after --modified-before --file-filter-regx --index-file',
-  Snapshots: '--if-missing --keep-snapshots --ignore-new --reset --from',
+  Snapshots: '--if-missing --keep-snapshots --ignore-new --reset --republish --from',
   'Room and copies': '--fit --keep --on',
   'The job': '--no-wait --max-wait --details --priority --bandwidth --alias',
 };

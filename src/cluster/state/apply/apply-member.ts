@@ -9,12 +9,14 @@ import {
   CLUSTER_FORMAT,
   TEAMS_FORMAT,
   COPIES_FORMAT,
+  DECISIONS_FORMAT,
   FIRST_FORMAT,
   newerFormat,
   readsFormat,
   startsOf,
 } from '../cluster-format.ts';
 import { withPublishersAsOwners } from '../snapshots/directory-owners.ts';
+import { withEarlierRollbacks } from '../snapshots/rejected-files.ts';
 import {
   hasSameLabels,
   isOnRing,
@@ -64,8 +66,12 @@ export function useFormat(state: ClusterState, command: CommandOf<'cluster.useFo
   }
   // Why the peer stops here: it would ignore new fields, and its state would differ from the others.
   if (format > CLUSTER_FORMAT) throw newerFormat(format);
-  const isDue = state.format < TEAMS_FORMAT && format >= TEAMS_FORMAT;
-  return done({ ...(isDue ? withSparedPins(withPublishersAsOwners(state)) : state), format }, null);
+  const begins = (first: number): boolean => state.format < first && format >= first;
+  const owned = begins(TEAMS_FORMAT) ? withSparedPins(withPublishersAsOwners(state)) : state;
+  return done(
+    { ...(begins(DECISIONS_FORMAT) ? withEarlierRollbacks(owned) : owned), format },
+    null,
+  );
 }
 
 export function admitJoiner(state: ClusterState, command: CommandOf<'member.admit'>): Applied {

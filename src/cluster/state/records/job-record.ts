@@ -38,6 +38,8 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly when?: string;
   /** The snapshot may lack the files that appear after the start of the load. */
   readonly ignoreNew?: true;
+  /** The id or the number of a rejected snapshot, whose files the load may publish. From cluster format 13 on. */
+  readonly republish?: string;
   /** The load is an import: see `snapshots/apply-import.ts`. From cluster format 11 on. */
   readonly from?: LockSource;
   readonly metadataOnly?: boolean;

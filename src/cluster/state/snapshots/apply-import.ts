@@ -136,6 +136,7 @@ export function withImport(
       ...(publishes && { current: made.id, owner: madeBy }),
       snapshots: [...snapshots, made],
       series: next.series,
+      ...(published?.rejected && { rejected: published.rejected }),
     },
   };
 }

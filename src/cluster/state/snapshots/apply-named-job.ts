@@ -21,7 +21,8 @@ import { isBinding } from '../../../base/model/job-names.ts';
 import { shell } from '../../../base/text/shell.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
-import { isRejected, isSameJob, snapshotOfJob } from './named-jobs.ts';
+import { isSameJob, snapshotOfJob } from './named-jobs.ts';
+import { isRejectedBy } from './rejected-files.ts';
 import type { NamedJob, NamedJobKey } from './named-jobs.ts';
 import type { SnapshotHolder } from './snapshot-set.ts';
 import { filesOf, resolveSnapshot } from './snapshot-ids.ts';
@@ -183,7 +184,7 @@ export function withRolledBackJobs(
   if (!set || !wanted || !state.namedJobs || wanted.id === set.current) return state;
   const namedJobs = state.namedJobs.map((job): NamedJob => {
     if (job.root !== root || job.choice !== 'current') return job;
-    if (isRejected(set, wanted, job)) return { ...job, state: 'rolledBack' };
+    if (isRejectedBy(set, wanted, job)) return { ...job, state: 'rolledBack' };
     const isBack = job.state === 'rolledBack' && job.files === filesOf(wanted);
     return isBack && job.starts.length > 0 ? { ...job, state: 'open' } : job;
   });

@@ -25,7 +25,14 @@ import {
 import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
 import { sizeLimitText, snapshotLimitText } from './snapshot-limits.ts';
 import { LOADS_FORMAT } from '../records/changes.ts';
-import { knowsDataSets, sharesRecords, skipsRepeats, TEAMS_FORMAT } from '../cluster-format.ts';
+import { rejectedBeside, rejectedByRollback } from './rejected-files.ts';
+import {
+  DECISIONS_FORMAT,
+  knowsDataSets,
+  sharesRecords,
+  skipsRepeats,
+  TEAMS_FORMAT,
+} from '../cluster-format.ts';
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from './snapshot-ids.ts';
 import { ownerAfter, ownerOf, scheduleOfRoot } from './directory-owners.ts';
 import { snapshotCopiesOf } from '../inherited-copies.ts';
@@ -183,7 +190,7 @@ export function publish(
   );
   const owner = state.format >= SHARES_FORMAT && { owner: ownerAfter(state, set, madeBy) };
   const series = next?.series ?? set?.series ?? [];
-  const made = { root, current: id, ...owner, snapshots, series };
+  const made = { root, current: id, ...owner, snapshots, series, ...rejectedBeside(set, listed) };
   return withStep(withSet(withRaisedSchedule(state, job), made), root);
 }
 
@@ -205,7 +212,7 @@ function beforeRepeats(set: PublishedSet, digest: string): SnapshotRecord | unde
   return set.snapshots.find((each) => each.id === current.predecessor && each.digest !== digest);
 }
 
-/** Stops the load of a newer snapshot and pauses the schedule: either would undo the rollback. */
+/** Stops the load of a newer snapshot, pauses the schedule, and rejects the files that readers leave. */
 export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollback'>): Applied {
   const { root, atMs } = command;
   const set = publishedSetOf(state, root);
@@ -224,7 +231,10 @@ export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollb
   const snapshots = set.snapshots.map((each) =>
     each === wanted ? withRollback(shown, false) : withRollback(each, true),
   );
-  return done(withStep(withSet(stopped, { ...set, current: wanted.id, snapshots }), root), null);
+  const { rejected: _, ...others } = set;
+  const rejected = state.format >= DECISIONS_FORMAT && rejectedByRollback(set, wanted);
+  const next = { ...others, current: wanted.id, snapshots, ...rejected };
+  return done(withStep(withSet(stopped, next), root), null);
 }
 
 /**

@@ -1,7 +1,6 @@
 /** What the cluster state has of training jobs with a name. `snapshots/apply-named-job.ts` has the rules. */
-import { partsOfId } from '../../../base/model/snapshots/snapshot-path.ts';
-import { filesOf, resolveSnapshot } from './snapshot-ids.ts';
-import type { HostStart, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
+import { filesOf } from './snapshot-ids.ts';
+import type { HostStart, NamedFiles, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
 
 /** A job has one record for each directory that it reads, and for each way in which it asks for a snapshot there. */
 export interface NamedJobKey {
@@ -13,11 +12,7 @@ export interface NamedJobKey {
   readonly choice: string;
 }
 
-export interface NamedJob extends NamedJobKey {
-  /** Of its snapshot, which may be gone. */
-  readonly id: string;
-  /** `filesOf` that snapshot. */
-  readonly files: string;
+export interface NamedJob extends NamedJobKey, NamedFiles {
   /** Only an `open` job holds its snapshot. */
   readonly state: 'open' | 'expired' | 'rolledBack' | 'succeeded';
   /** Its last sign of life, by the wall clock of the peer that has proposed it. */
@@ -50,20 +45,4 @@ export function snapshotOfJob(
 ): SnapshotRecord | undefined {
   const same = set?.snapshots.filter((it) => filesOf(it) === files) ?? [];
   return same.find((it) => it.id === id) ?? same.at(-1);
-}
-
-/**
- * Whether a rollback rejects the job's snapshot: it has the files that readers leave, or was published between
- * those and the ones that they get. A step forward to a newer publication rejects nothing.
- */
-export function isRejected(
-  set: SnapshotSet,
-  wanted: SnapshotRecord,
-  { id, files }: NamedJob,
-): boolean {
-  const left = resolveSnapshot(set, 'current')?.snapshot;
-  if (!left || files === filesOf(wanted)) return false;
-  const [from = 0, to = 0, number = 0] = [left.id, wanted.id, id].map((it) => partsOfId(it).number);
-  const isBack = to < from || (left.imported ?? wanted.imported) !== undefined;
-  return files === filesOf(left) ? isBack : to < number && number < from;
 }

@@ -5,7 +5,7 @@
 import { REPEAT_ADVICE, type NextSnapshot } from '../../../base/model/snapshots/snapshot-risk.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { scheduleOfRoot } from './directory-owners.ts';
-import { loadCommandOf } from '../load-command.ts';
+import { repeatCommandOf } from '../load-command.ts';
 import { lineOf } from '../records/job-record.ts';
 import { currentOf, type PublishedSet } from './snapshot-record.ts';
 import { snapshotSettingsOf } from './snapshot-settings.ts';
@@ -21,11 +21,10 @@ function nextLoadOf(state: State, set: PublishedSet): Pick<NextSnapshot, 'comman
   const snapshot = currentOf(set);
   const settings = snapshotSettingsOf(state, snapshot);
   if (!settings) return {};
-  // A load inherits the number of its snapshots, and its copies.
-  const { keepSnapshots: _, ...compared } = settings;
   const { ignoreNew } = state.jobs.get(snapshot.jobId)?.spec ?? {};
-  const load = { ...compared, path: set.root, ...(ignoreNew && { ignoreNew }) };
-  return { command: loadCommandOf({ ...load, snapshot: true }) };
+  return {
+    command: repeatCommandOf({ ...settings, path: set.root, ...(ignoreNew && { ignoreNew }) }),
+  };
 }
 
 /** The last clause of a message about the current snapshot. */

@@ -104,6 +104,13 @@ export interface IdSeries {
   readonly removed?: readonly number[];
 }
 
+/** The files of a snapshot, which may be gone. */
+export interface NamedFiles {
+  readonly id: string;
+  /** As `filesOf` gives them. */
+  readonly files: string;
+}
+
 /** The snapshots of one root. */
 export interface SnapshotSet {
   readonly root: string;
@@ -115,6 +122,8 @@ export interface SnapshotSet {
   readonly snapshots: readonly SnapshotRecord[];
   /** From format 10 on. */
   readonly series?: readonly IdSeries[];
+  /** See `rejected-files.ts`. From format 13 on. Never empty. */
+  readonly rejected?: readonly NamedFiles[];
 }
 
 /** No such root is below another one. Any other root is an ordinary path, and may lie anywhere. */

@@ -14,6 +14,7 @@ import {
 } from '../../../cluster/state/records/job-record.ts';
 import { copyCountOf, keepsData } from '../../../cluster/state/kept-bytes.ts';
 import { advisesFit } from '../report/partial-warnings.ts';
+import { whyWithheld } from '../snapshots/withheld-files.ts';
 import { compileFilters } from '../spec/file-filter.ts';
 import type { DriverOptions, FailureSink } from './effects/effect-context.ts';
 import { JobDriver } from './job-driver.ts';
@@ -41,7 +42,7 @@ import { nextYield } from './room-turns.ts';
 
 export interface CoordinatorOptions extends Omit<
   DriverOptions,
-  'start' | 'failures' | 'onGiveUp' | 'claim' | 'takeNumber' | 'markMissed'
+  'start' | 'failures' | 'onGiveUp' | 'claim' | 'whyWithheld' | 'takeNumber' | 'markMissed'
 > {
   readonly failuresOf: (jobId: JobId) => FailureSink;
   readonly limits: RunLimits;
@@ -280,6 +281,7 @@ export class Coordinator {
           ...(job.lastFree !== undefined && { lastFree: job.lastFree }),
         },
         claim: () => this.#state && claimOf(this.#state, { jobId: job.id, run: job.run }, limitsOf),
+        whyWithheld: (found) => whyWithheld(this.#state ?? state, spec, found),
         contend: (rivals) => this.#contend(job.id, rivals),
         onGiveUp: (error) => {
           this.#restart(job, term, error);

@@ -1,12 +1,12 @@
 /**
  * What the readers of a snapshot directory would see change, found along the listing of a plan. The counters of a
- * plan cannot tell that: after a rollback, the caches have every file that the load would publish again.
+ * plan cannot tell that: after a rollback, the caches have every file that the load finds.
  *
  * A listing in an order of its own cannot be merged with the files that readers get. The sums of both then tell
  * whether anything differs.
  */
 import { hashOfText } from '../../../base/collections/change-marks.ts';
-import { errorText } from '../../../base/errors.ts';
+import { errorText, type WireError } from '../../../base/errors.ts';
 import type { FileChange } from '../../../base/model/reports/file-changes.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
 import {
@@ -14,6 +14,7 @@ import {
   type ComparedFile,
   type FilePages,
 } from '../../../versions/file-comparison.ts';
+import { addTotals, totalsOf, type FileTotals } from '../../../versions/ranges/range-summary.ts';
 import type { LoadPlan } from '../report/load-plan.ts';
 import { compileFilters, type FileFilter } from '../spec/file-filter.ts';
 import type { JobSpec } from '../spec/spec.ts';
@@ -24,21 +25,30 @@ export interface ShownFiles {
   /** The id of the current snapshot. */
   readonly snapshot: string;
   readonly pages: FilePages;
+  /** Why the load may not publish these files. Absent: it may publish any, so they are not summed up. */
+  readonly whyWithheld?: (found: FileTotals) => WireError | undefined;
 }
 
 export class PlannedChanges {
+  readonly #spec: JobSpec;
+  readonly #whyWithheld: ShownFiles['whyWithheld'];
   readonly #snapshot: string;
   readonly #accepts: FileFilter;
   readonly #comparison: FileComparison;
   readonly #examples: FileChange[] = [];
   /** The digests of the listed files, less those of the shown ones. */
   #balance = 0;
+  #totals: FileTotals;
+  #withheld: WireError | undefined;
   #hasOwnOrder = false;
   #isCut = false;
   #isWhole = false;
   #failure: string | undefined;
 
-  constructor(spec: JobSpec, { snapshot, pages }: ShownFiles) {
+  constructor(spec: JobSpec, { snapshot, pages, whyWithheld }: ShownFiles) {
+    this.#spec = spec;
+    this.#whyWithheld = whyWithheld;
+    this.#totals = totalsOf([], spec);
     this.#snapshot = snapshot;
     this.#accepts = compileFilters(spec);
     this.#comparison = new FileComparison(this.#summed(pages));
@@ -47,11 +57,13 @@ export class PlannedChanges {
   async passOver({ objects, hasOwnOrder = false }: ListPage): Promise<void> {
     const files = objects.filter((object) => this.#accepts(object));
     this.#balance += sumOf(files);
+    if (this.#whyWithheld) this.#totals = addTotals(this.#totals, totalsOf(files, this.#spec));
     this.#hasOwnOrder ||= hasOwnOrder;
     if (!this.#hasOwnOrder) await this.#take(this.#comparison.passOver(files));
   }
 
   async finish(): Promise<void> {
+    this.#withheld = this.#whyWithheld?.(this.#totals);
     this.#isWhole = await this.#take(this.#comparison.finish());
   }
 
@@ -70,6 +82,7 @@ export class PlannedChanges {
   }
 
   get warning(): string | undefined {
+    if (this.#withheld) return `the load would fail: ${this.#withheld.message}`;
     const reason = this.#failure ?? 'the time of the plan was over';
     return this.found ? undefined : `it is not known what readers would see change: ${reason}`;
   }

@@ -191,6 +191,9 @@ export function keptFileWarnings(kept: KeptFiles): string[] {
   });
 }
 
+/** It ends the message of `files_rejected`, with a command after it. */
+export const REPUBLISH_REMEDY = 'repair the store, or publish them again with:';
+
 /** Ends the message of a symbolic link that leads outside its store. */
 export const OUTSIDE_LINK_REMEDY =
   'add a store that also contains its target, or leave the link out with --exclude';

@@ -93,6 +93,8 @@ export function parseSchedule(
   }
   if (spec.from)
     throw invalidArgument('from and every exclude each other: a lock file is one version');
+  if (spec.republish !== undefined)
+    throw invalidArgument('republish and every exclude each other: publish those files once');
   if (spec.ifMissing) {
     throw invalidArgument(
       'ifMissing and every exclude each other: a schedule is there to load what has changed',
@@ -115,6 +117,7 @@ const NOT_WITH_FROM = [
   'when',
   'ignoreNew',
   'reset',
+  'republish',
   'fit',
   'metadataOnly',
   'reload',
@@ -172,6 +175,7 @@ const EXCLUSIVE = [
   ['snapshot', 'metadataOnly'],
   ['snapshot', 'keepDeleted'],
   ['when', 'ignoreNew'],
+  ['ifMissing', 'republish'],
 ] as const;
 
 function checkTogether(request: Request, given: Given): void {
@@ -184,7 +188,7 @@ function checkTogether(request: Request, given: Given): void {
   if (request.snapshot) refuseIfGiven(given, 'index', ONE_PATH_RULE);
   else
     for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
-  for (const it of ['ignoreNew', 'reset'] as const)
+  for (const it of ['ignoreNew', 'reset', 'republish'] as const)
     if (request[it] && !request.snapshot) refuseIfGiven(given, it, 'needs snapshot');
   if (request.from === undefined) refuseIfGiven(given, 'hold', 'needs from');
   // No rule can name the paths of an index file.

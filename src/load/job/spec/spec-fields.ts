@@ -228,8 +228,19 @@ const hold = z
     'with `from`: a holder that keeps the snapshot from its first moment, for 5 minutes or until its release',
   );
 
+const republish = lenient((value) => (typeof value === 'number' ? String(value) : value), text)
+  .refine(
+    (id) => /^[1-9]\d{0,14}(?:-[0-9a-f]{12})?$/.test(id),
+    'must be the id of a snapshot, or the number with which it begins',
+  )
+  .meta({ examples: ['7-3fa2c91b04de'] })
+  .optional()
+  .describe(
+    'with `snapshot`: the id of a snapshot that a rollback has rejected. Without it, a load that finds exactly its files fails with `files_rejected`',
+  );
+
 /** A schedule does not take these. */
-const SINGLE_FIELDS = { keep, ifMissing, from, hold };
+const SINGLE_FIELDS = { keep, ifMissing, from, hold, republish };
 
 export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, ...SINGLE_FIELDS }, ONE_SOURCE);
 export const scheduleRequest = fields('ScheduleRequest', { every, ...LOAD_FIELDS }, ONE_SOURCE);

@@ -47,6 +47,7 @@ export const jobSpec = named('JobSpec', {
   keepSnapshots: optional(count),
   when: optional(text, 'relative to the path'),
   ignoreNew: optional(yes),
+  republish: optional(text, 'a rejected snapshot whose files the load may publish'),
   from: optional(
     object({
       file: described(text, 'its path in a store, or its name as it was sent'),

@@ -101,12 +101,13 @@ test('snapshots: rights of files, of links, and of changes', async (t) => {
     return jobId;
   };
   t.is(await post('other', '/v1/jobs', { snapshot: true }), 403);
-  await load('admin', {}, 'SUCCEEDED');
+  const republishing = async () => ({ republish: (await world.snapshots(path)).at(-1)?.id });
+  await load('admin', await republishing(), 'SUCCEEDED');
   const makers = (await world.snapshots(path)).map(({ madeBy }) => madeBy);
   t.deepEqual(makers, ['maker', 'maker', 'admin']);
   t.is(await post('other', '/v1/snapshots/rollback', { id: first.id }), 403);
   t.is(await post('maker', '/v1/snapshots/rollback', {}), 200);
-  await load('maker', {}, 'SUCCEEDED');
+  await load('maker', await republishing(), 'SUCCEEDED');
   t.like((await world.snapshots(path)).at(-2), { madeBy: 'admin', owner: 'maker' });
   const retry = `/v1/jobs/${await load('maker', { include: ['none'] }, 'FAILED')}/retry`;
   t.is(await statusOf(as('other').json('POST', retry)), 403);

@@ -168,6 +168,10 @@ test.serial(
     const schedules = async (): Promise<ScheduleStatus[]> =>
       (await peer.api.json<{ schedules: ScheduleStatus[] }>('GET', '/v1/schedules')).schedules;
     t.like((await schedules())[0], { paused: true, running: false });
+    const repeated = await world.run(['load', root, '--snapshot']);
+    t.deepEqual([repeated.exitCode, await world.readAll(['every/a'])], [1, ['two']]);
+    const [, remedy = ''] = /again with: ringload (.*)/.exec(repeated.stdout) ?? [];
+    t.is((await world.run(remedy.split(' '))).exitCode, 0, repeated.stdout);
     t.is((await world.run(['load', root, '--snapshot', '--every', '1s'])).exitCode, 0);
     t.deepEqual(await world.readAll(['every/a']), ['three']);
     await world.run(['cache', 'free', root]);

@@ -112,6 +112,7 @@ test.serial(
     const again = await done('modest', ...plan);
     t.deepEqual(changesIn(again), all, 'although the caches have every file');
     t.regex(again, /0 to load/);
+    t.regex(again, /the load would fail: .* --republish /);
 
     put(3 * MIB, 'large');
     const planned = async (...flags: string[]): Promise<LoadPlan> =>

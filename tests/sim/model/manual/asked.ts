@@ -18,6 +18,7 @@ const EXACT = {
   fit: 'fit',
   snapshot: 'snapshot',
   ignoreNew: 'ignoreNew',
+  republish: 'republish',
   when: 'when',
   bandwidth: 'bandwidthBps',
   fileFilterRegex: 'fileFilterRegex',

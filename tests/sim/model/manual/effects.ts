@@ -1,5 +1,5 @@
 /** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
-import { only, passes, type Model, type Pass } from './model.ts';
+import { only, passes, type Held, type Model, type Pass } from './model.ts';
 import type { Disks, Job, Spec } from './reports.ts';
 import { ABSENT, filesIn, INDEXES, LABEL, mayLoad, mayRead, msOf, rootsOf } from './steps.ts';
 import type { Content, Load, Request, RuleChange } from './steps.ts';
@@ -145,6 +145,16 @@ export function checkEnd(
     }
   }
   if (state !== 'FAILED') return;
+  if (failure?.code === 'files_rejected') {
+    const mayHave = (path: string, { versions }: Held): boolean =>
+      listed(path).some((it) => versions.has(passes(spec, path, it) ? it.content : ABSENT)) ||
+      (!!spec.ignoreNew && listed(path).length > 1 && versions.has(ABSENT));
+    const isFound = model.rejected
+      .possibleIn(spec.path)
+      .some((it) => [...it.files].every(([path, held]) => mayHave(path, held)));
+    model.require(isFound, '3 a load fails only for a reason', spec.path, failure.message);
+    return;
+  }
   const isEmpty = (root: string): boolean =>
     filesIn(root).every((it) => listed(it).some(({ content }) => content === ABSENT));
   const isOnlyAdded = (path: string): boolean =>

@@ -9,6 +9,7 @@ import { Bucket, type Version } from './bucket.ts';
 import { mayBeChecked, OUTAGE_NOTICED_MS, REMEMBERED_MS, weighChecks } from './checks.ts';
 import { Hosts } from './hosts.ts';
 import type { Broken, Job, ListedSnapshot, Spec } from './reports.ts';
+import { Rejected } from './rejected.ts';
 import { Rules } from './rules.ts';
 import { ABSENT, BULK, FILES, filesIn, isWithin, msOf, overlaps, sizeOf } from './steps.ts';
 import type { Content, LoadOption } from './steps.ts';
@@ -147,6 +148,7 @@ export class Model {
   allJobs: readonly Pick<Job, 'id' | 'spec' | 'state'>[] = [];
   readonly files = new Map<string, File>();
   readonly snapshots = new Map<string, Snapshot>();
+  readonly rejected = new Rejected();
   /** The last id of each root that somebody has removed. */
   readonly removedIds = new Map<string, string>();
   /** The active jobs. */
@@ -528,6 +530,7 @@ export class Model {
       if (!listed.some((it) => it.root === root))
         for (const file of this.filesIn(root)) this.#compare(file);
     }
+    this.rejected.follow([...this.snapshots.values()].filter(({ current }) => current));
     for (const root of this.#owners.keys())
       if (!listed.some((it) => it.root === root)) this.#owners.delete(root);
     for (const [{ root, pass }, countBefore] of made) {
@@ -573,6 +576,8 @@ export class Model {
     };
     const before = this.snapshotsOf(root).findLast(({ current }) => current);
     const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
+    const undone = this.rejected.barredTo(spec).find((it) => isSurelySame(it, { pass, files }));
+    this.require(!undone, '3 a rollback stays', root, `${id} has the files of ${undone?.id}`);
     const repeated = this.snapshotsOf(root).find((it) => isSurelySame(it, { pass, files }));
     const ids = (repeated?.ids ?? new Set<string>()).add(id);
     const snapshot = {

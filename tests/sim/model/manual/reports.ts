@@ -17,6 +17,7 @@ export interface Spec {
   readonly snapshot?: true | undefined;
   readonly keepSnapshots?: number | undefined;
   readonly ignoreNew?: true | undefined;
+  readonly republish?: string | undefined;
   readonly bandwidthBps?: number | undefined;
   readonly when?: string | undefined;
   readonly fileFilterRegex?: string | undefined;

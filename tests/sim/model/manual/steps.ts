@@ -70,6 +70,9 @@ export const slotCountOf = (seed: number): number => 1 + (seed % 2);
 /** Then a load goes on in the background. */
 export const LOAD_WAIT = '8s';
 
+/** As the value of `republish`, it stands for the snapshot that a rollback of the directory has left last. */
+export const LAST_REJECTED = 'REJECTED';
+
 /** The fields of a request for a load or a schedule. */
 export interface Load {
   readonly path?: string;

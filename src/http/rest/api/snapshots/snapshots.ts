@@ -66,7 +66,8 @@ export const SNAPSHOT_ROUTES = [
   route('POST /v1/snapshots/rollback', {
     right: { role: 'load', paths: 'named' },
     change: 'keyed',
-    summary: 'Switch a path to another of its snapshots. Stops its load and pauses its schedule',
+    summary:
+      'Switch a path to another of its snapshots. Rejects the files that readers leave, stops its load and pauses its schedule',
     body: fields('SnapshotRollback', {
       path,
       id: omissible(id).describe('default: the snapshot that readers were on before'),

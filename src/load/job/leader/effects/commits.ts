@@ -1,5 +1,10 @@
 /** Commits the checkpoints and the verdict of a run to the log. */
-import { toRingloadError, toWireError, type RingloadError } from '../../../../base/errors.ts';
+import {
+  toRingloadError,
+  toWireError,
+  type RingloadError,
+  type WireError,
+} from '../../../../base/errors.ts';
 import { failpoint, pausePoint } from '../../../../base/failpoint.ts';
 import type { EffectContext, EffectOf } from './effect-context.ts';
 import { guestsOfVerdict, selectsNoMember } from './guest-wait.ts';
@@ -45,6 +50,8 @@ export async function commitVerdict(
   };
   const { kind: _, ...reached } = effect;
   let verdict: Verdict = { ...reached, checkpoint };
+  const withheld = verdict.listed && context.options.whyWithheld(verdict.listed);
+  if (withheld) verdict = failedWith(verdict, withheld);
   for (let attempt = 1; !context.signals.isAborted; attempt += 1) {
     try {
       const pause = pausePoint('job.verdict.reached');
@@ -69,12 +76,16 @@ export async function commitVerdict(
 
 type Verdict = Omit<EffectOf<'finish'>, 'kind'>;
 
+function failedWith({ checkpoint, afterFree }: Verdict, failure: WireError): Verdict {
+  return { state: 'FAILED', failure, checkpoint, afterFree };
+}
+
 /**
  * Only now do the caches know what a snapshot shares with the others, so this claim decides about the limit.
  * Undefined: the verdict publishes nothing, or its principal has no `maxKept`.
  */
 function claimSnapshot({ options }: EffectContext, verdict: Verdict): Promise<Verdict> | undefined {
-  const { listed, checkpoint, afterFree } = verdict;
+  const { listed, checkpoint } = verdict;
   const claim = listed && options.claim()?.(listed.bytes, 0);
   return (
     claim &&
@@ -86,7 +97,7 @@ function claimSnapshot({ options }: EffectContext, verdict: Verdict): Promise<Ve
         (thrown: unknown): Verdict => {
           const error = toRingloadError(thrown);
           if (error.code !== 'limit_exceeded') throw thrown;
-          return { state: 'FAILED', failure: toWireError(error), checkpoint, afterFree };
+          return failedWith(verdict, toWireError(error));
         },
       )
   );

@@ -1,6 +1,6 @@
 /** What a driver is given, and what it shares with the modules that perform the effects of its run. */
 import type { Clock } from '../../../../base/clock.ts';
-import { RingloadError, toWireError } from '../../../../base/errors.ts';
+import { RingloadError, toWireError, type WireError } from '../../../../base/errors.ts';
 import type { PeerId } from '../../../../base/ids.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import type { Random } from '../../../../base/random.ts';
@@ -90,6 +90,8 @@ export interface DriverOptions {
   readonly rooms: Rooms;
   /** Gives what makes the claim for a page, if the job has to claim what it keeps. */
   readonly claim: () => Claim | undefined;
+  /** Why the job may not publish these files. Undefined: it may. */
+  readonly whyWithheld: (found: Listed) => WireError | undefined;
   /** Measures what the snapshot of a pass shares with the others of its directory. @param bytes with all copies */
   readonly sharesOf: (jobId: JobId, pass: number, bytes: number) => Promise<SharedBytes>;
   /** Takes note of the selected guests. Undefined: the cluster has never had a guest. */
