@@ -55,7 +55,14 @@ export class Following {
       answer({ value: got.value, mtimeMs: got.mtimeMs ?? 0 }, got.isCutOff === true);
     this.#readsMs.push(stage.nowMs());
     const own = requests.filter((it) => it.endsWith(` ${path}`));
-    const isOneLookup = own.join() === `stat ${path}`;
+    if (own.length > 0) stage.world.say(`the store was asked: ${own.join(', ')}`);
+    // Meanwhile a peer may ask whether the bytes of an earlier version can go (`dead-versions.ts`).
+    const { checkedFromMs } = this.#model.files.get(path)!;
+    const isSwept =
+      stage.nowMs() < checkedFromMs + WINDING_DOWN_MS &&
+      this.#model.bucket.since(path, -Infinity).length > 1;
+    const lookupMaxCount = isSwept ? 2 : 1;
+    const isOneLookup = own.length <= lookupMaxCount && own.every((it) => it === `stat ${path}`);
     const isAllowed =
       this.#model.isOrdinary(path) &&
       (isRetimed(this.#model, path) || (isOneLookup && !this.#isJustLoaded(path)));

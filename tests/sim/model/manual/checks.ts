@@ -37,7 +37,8 @@ export function isRetimed({ bucket, files }: Model, path: string): boolean {
 export function weighChecks(model: Model, file: File): void {
   const nowMs = model.nowMs();
   if (!model.isOrdinary(file.path)) file.checkedFromMs = Infinity;
-  else file.checkedFromMs = Math.min(file.checkedFromMs, nowMs);
+  // A lookup from the time of the rule has entered nothing, and is remembered.
+  else if (file.checkedFromMs === Infinity) file.checkedFromMs = nowMs + REMEMBERED_MS;
   if (outdatedOf(model, file).length === 0) return;
   file.outdatedMs = nowMs;
   if (mayBeChecked(model, file.path)) file.versions.add(ABSENT);
