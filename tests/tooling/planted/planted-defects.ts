@@ -751,9 +751,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     name: 'read: an answer of the store is as young as its end',
     breaks: 'rules',
     file: 'read/engine/records/head-cache.ts',
-    find: 'this.#remember(path, { askedMs: nowMs, loadedVersion, loadedMs, object });',
-    replace:
-      'this.#remember(path, { askedMs: this.#clock.nowMs(), loadedVersion, loadedMs, object });',
+    find: 'this.#remember(path, { askedMs: nowMs, loaded, object });',
+    replace: 'this.#remember(path, { askedMs: this.#clock.nowMs(), loaded, object });',
     tests: ['unit/read/engine/records/freshness.test.js'],
   },
   {

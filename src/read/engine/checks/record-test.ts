@@ -66,7 +66,7 @@ export class RecordTest {
       boundMs,
       known && hasSameBytes(record, known) ? Infinity : metadataMaxAgeMs,
     );
-    const limits = { loadedVersion: version, loadedMs: record.mtimeMs };
+    const limits = { loaded: record };
     const [isAsked, afterChange] = [!this.#heads.has(path, maxAgeMs, limits), lastChange()];
     let object: UfsObject | undefined;
     try {

@@ -307,7 +307,7 @@ export abstract class FileFinder {
     const { stores } = this.#options;
     const { path, version } = found;
     if (stores.storeOf(path).hasAttributes !== true) return found.attributes ?? [];
-    const ask = () => this.#heads.get(path, 0, { loadedMs: found.mtimeMs });
+    const ask = () => this.#heads.get(path, 0, { loaded: found });
     const object =
       this.#heads.uploadOf(found) ??
       (await this.reach.ifReachable(path, ask).catch(() => undefined));

@@ -14,6 +14,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import { isLaterTime, isOtherTime } from '../../../base/model/file-time.ts';
 import type { StoreStates } from '../../../cache/evidence/store-states.ts';
+import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { hasLinks } from '../../../stores/table.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { UfsObject } from '../../../stores/under-store.ts';
@@ -21,14 +22,14 @@ import type { UfsObject } from '../../../stores/under-store.ts';
 /** An entry takes up to 1 KB. */
 const ENTRY_MAX_COUNT = 20_000;
 
+type Loaded = Pick<FileRecord, 'version' | 'mtimeMs' | 'loadNumber'>;
+
 interface Entry {
   readonly askedMs: number;
   /** Absent: the file did not exist. */
   readonly object?: UfsObject;
-  /** The version of the file's record at the time of the request. */
-  readonly loadedVersion?: string | undefined;
-  /** The time in that record. */
-  readonly loadedMs?: number | undefined;
+  /** The file's record at the time of the request. */
+  readonly loaded?: Loaded | undefined;
   /** The file was forgotten. Responses to earlier questions are ignored. */
   readonly isForgotten?: true;
   /** Of a forgotten file: the store has shown this version, and only other ones were removed since. */
@@ -36,9 +37,8 @@ interface Entry {
 }
 
 interface Limits {
-  /** Both are of the file's record. A response from before that load cannot contradict it. */
-  readonly loadedVersion?: string | undefined;
-  readonly loadedMs?: number | undefined;
+  /** The file's record. A response from before its load cannot contradict it. */
+  readonly loaded?: Loaded | undefined;
   /** Called when the store has found the file for this very call. */
   readonly onAsked?: ((path: string) => void) | undefined;
 }
@@ -68,7 +68,12 @@ export class HeadCache {
 
   /** @throws ufs_not_found, also from memory; ufs_* */
   async get(path: string, maxAgeMs: number, limits: Limits = {}): Promise<UfsObject> {
-    const { loadedVersion, loadedMs } = limits;
+    const record = limits.loaded;
+    const loaded = record && {
+      version: record.version,
+      mtimeMs: record.mtimeMs,
+      loadNumber: record.loadNumber ?? 0,
+    };
     const nowMs = this.#clock.nowMs();
     if (this.has(path, maxAgeMs, limits)) {
       const object = this.#entries.use(path)?.object;
@@ -81,11 +86,11 @@ export class HeadCache {
         limits.onAsked?.(path);
         return found;
       });
-      this.#remember(path, { askedMs: nowMs, loadedVersion, loadedMs, object });
+      this.#remember(path, { askedMs: nowMs, loaded, object });
       return object;
     } catch (thrown) {
       const error = toRingloadError(thrown);
-      if (error.code === 'ufs_not_found') this.#remember(path, { askedMs: nowMs, loadedVersion });
+      if (error.code === 'ufs_not_found') this.#remember(path, { askedMs: nowMs, loaded });
       throw error;
     }
   }
@@ -119,9 +124,11 @@ export class HeadCache {
    * may give a lookup an earlier time than its listings, so an answer counts if it was asked for this very time.
    */
   uploadOf({ path, version, mtimeMs }: UfsObject): UfsObject | undefined {
-    const { object, loadedMs } = this.#entries.get(path) ?? {};
+    const { object, loaded } = this.#entries.get(path) ?? {};
     if (object?.version !== version) return undefined;
-    return loadedMs === mtimeMs || !isLaterTime(mtimeMs, object.mtimeMs) ? object : undefined;
+    return loaded?.mtimeMs === mtimeMs || !isLaterTime(mtimeMs, object.mtimeMs)
+      ? object
+      : undefined;
   }
 
   /** The remembered objects at or below `root`. */
@@ -171,13 +178,12 @@ export class HeadCache {
   }
 }
 
-function isOutdated(entry: Entry, { loadedVersion, loadedMs }: Limits): boolean {
-  if (entry.isForgotten === true) return true;
-  const { object } = entry;
-  const isNewTime = loadedMs !== undefined && loadedMs !== entry.loadedMs;
-  if (isNewTime && object && object.version === loadedVersion)
-    return isOtherTime(object.mtimeMs, loadedMs);
-  return ![undefined, entry.loadedVersion, entry.object?.version].includes(loadedVersion);
+function isOutdated({ isForgotten, object, loaded: before }: Entry, { loaded }: Limits): boolean {
+  if (isForgotten === true) return true;
+  if (!loaded) return false;
+  if (object?.version === loaded.version)
+    return loaded.mtimeMs !== before?.mtimeMs && isOtherTime(object.mtimeMs, loaded.mtimeMs);
+  return before?.version !== loaded.version || before.loadNumber !== (loaded.loadNumber ?? 0);
 }
 
 interface Line<T> {

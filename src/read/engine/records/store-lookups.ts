@@ -46,8 +46,7 @@ export class StoreLookups {
     record: FileRecord | undefined,
     maxAgeMs: number,
   ): Promise<FoundFile> {
-    const limits = { loadedVersion: record?.version, loadedMs: record?.mtimeMs };
-    const object = await this.#heads.get(path, maxAgeMs, limits);
+    const object = await this.#heads.get(path, maxAgeMs, { loaded: record });
     return this.confirmed(object, record);
   }
 
