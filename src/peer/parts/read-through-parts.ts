@@ -7,7 +7,7 @@ import { RunMarks } from '../../versions/loads/run-marks.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 
 export function openReadThroughVersions(
-  { local, cluster: { self, calls, changes, state }, closer, logger }: Wiring,
+  { local, cluster: { self, calls, changes, state, ring }, closer, logger }: Wiring,
   rules: RulesInForce,
   files: () => FileReader,
 ): ReadThroughVersions {
@@ -18,7 +18,17 @@ export function openReadThroughVersions(
     loads: new RunMarks({ self, state, changes, counts: (run) => run.state === 'SUCCEEDED' }),
     numbers: () => ({ afterChange: changes.log.last, afterFree: state.current.lastFree }),
     isImmutable: (path) => rules.explicitFreshnessOf(path) === 'immutable',
+    hasOtherHome: (path) => {
+      const placement = ring.readPlacement();
+      const [home] = placement.ownersOf({ path, index: 0, segmented: true }, 1);
+      return home !== self && ring.ring().has(self);
+    },
     logger,
+  });
+  let { epoch } = state.current;
+  state.onChange((now) => {
+    if (now.epoch !== epoch) void records.tidy('');
+    ({ epoch } = now);
   });
   closer.own('records of files that were read through', records);
   calls.keptVersion.handle((request) => files().keptVersionFor(request));

@@ -6,7 +6,8 @@
  * Each has the numbers that its home knew when it asked, and counts only while the judge of records says
  * that it holds. A later load that succeeds ends it too, or it would be served again if the loaded record were
  * lost. A free deletes them. Those that a write or a load has ended, or whose bytes have left the cache, go in a
- * walk that takes place whenever their number may have doubled.
+ * walk that takes place whenever their number may have doubled. A change of the ring starts one too, because a former
+ * home must not bring its version back when it stands in again.
  *
  * While that home is unreachable, the reader asks the store as it does without a rule.
  */
@@ -41,6 +42,8 @@ export interface ReadThroughOptions {
   /** The numbers of the newest change and free that this peer knows. */
   readonly numbers: () => Required<Pick<FileRecord, 'afterChange' | 'afterFree'>>;
   readonly isImmutable: (path: string) => boolean;
+  /** Whether this peer is in the ring, and another one is the first home. */
+  readonly hasOtherHome: (path: string) => boolean;
   readonly logger: Logger;
 }
 
@@ -122,8 +125,9 @@ export class ReadThroughRecords {
 
   /** Other peers may have segments of a longer file, so its record stays. */
   async #isUsed(record: FileRecord): Promise<boolean> {
-    const { cache, isImmutable } = this.#options;
-    if (!isImmutable(record.path) || !this.#holds(record)) return false;
+    const { cache, isImmutable, hasOtherHome } = this.#options;
+    if (!isImmutable(record.path) || hasOtherHome(record.path) || !this.#holds(record))
+      return false;
     if (record.sizeBytes === 0 || record.sizeBytes > record.segmentSizeBytes) return true;
     return (await cache.lookup(segmentKeyOf(record, 0))) !== undefined;
   }

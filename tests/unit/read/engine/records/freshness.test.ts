@@ -26,6 +26,7 @@ class FreshWorld extends ReadWorld {
       },
       loads: { isBefore: () => false },
       numbers: () => ({ afterChange: 0, afterFree: this.#lastFree }),
+      hasOtherHome: () => false,
       isImmutable: () => freshness === 'immutable',
       logger: silentLogger,
     });

@@ -18,6 +18,7 @@ class Home {
   loadNumber = 0;
   askedCount = 0;
   version = 'v1';
+  hasOtherHome = false;
   isCached = (_path: string): boolean => true;
   records = this.#open();
 
@@ -35,6 +36,7 @@ class Home {
       loads: { isBefore: ({ afterChange = 0 }) => afterChange < this.loadNumber },
       numbers: () => ({ afterChange: this.changed.size + this.loadNumber, afterFree: 0 }),
       isImmutable: () => true,
+      hasOtherHome: () => this.hasOtherHome,
       logger: silentLogger,
     });
   }
@@ -64,6 +66,16 @@ test('read through: any number of versions outlive a restart, and are no loaded 
   await Promise.all(paths.map((path) => home.find(path)));
   t.is(home.askedCount, paths.length);
   t.deepEqual(await home.catalog.scan({ root: 's3://', limit: 1 }), []);
+});
+
+test('read through: a former home that stands in again does not bring its version back', async (t) => {
+  const home = new Home();
+  await home.find('s3://b/a');
+  await turn();
+  [home.version, home.hasOtherHome] = ['v2', true];
+  await home.records.tidy('');
+  home.hasOtherHome = false;
+  t.is(await home.find('s3://b/a'), 'v2');
 });
 
 test('read through: a load ends a version, and the next one stays', async (t) => {
