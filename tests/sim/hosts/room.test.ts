@@ -164,3 +164,17 @@ for (const keepDeleted of [false, true]) {
     t.like(segment!.evictions, [{ peer: segment!.owners[0], cause: 'load' }]);
   });
 }
+
+test.serial('room: a reload with fewer copies takes the room of the replaced ones', async (t) => {
+  const scene = await sceneOf(t, 3);
+  await scene.rule('model', { priority: 'high' });
+  await scene.rule('table', { priority: 'low' });
+  scene.put('model', 12);
+  scene.put('table', 48);
+  await scene.loadAt('model');
+  await scene.loadAt('table', { replicaCount: 3 });
+  scene.put('table', 48);
+  await scene.loadAt('table', { hasOneCopy: true });
+  t.deepEqual([kinds(scene.copies('table')), kinds(scene.copies('model'))], [[1], [1]]);
+  t.is(sumOf(scene, 'evictedSegmentCount'), 0);
+});
