@@ -7,7 +7,6 @@ import { isCorrupt, type FileCatalog, type FileRecord } from '../cache/file-cata
 import { isWithin } from '../cluster/state/records/guests.ts';
 import type { GuestRecords } from '../read/engine/records/record-search.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
-import type { GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { KeptNames } from './kept-names.ts';
 import { isInForce } from '../versions/decide.ts';
 
@@ -16,7 +15,6 @@ const RECORD_MAX_COUNT = 100_000;
 
 export interface BorrowedRecordsOptions {
   readonly changes: Pick<ChangesInForce, 'standingOf' | 'keepCurrent'>;
-  readonly marks: Pick<GuestMarks, 'over' | 'isOpen'>;
   readonly catalog: Pick<FileCatalog, 'get'>;
   readonly names: Pick<KeptNames, 'drop'>;
 }
@@ -40,11 +38,10 @@ export class BorrowedRecords implements GuestRecords {
     path: string,
     askHomes: () => Promise<FileRecord | undefined>,
   ): Promise<FileRecord | undefined> {
-    const { marks } = this.#options;
     const forgetCount = this.#forgetCount;
     const record = this.borrowed(path) ?? (await askHomes());
     if (!record || isCorrupt(record) || forgetCount !== this.#forgetCount) return record;
-    if (!marks.over(record).some((mark) => marks.isOpen(mark))) this.#records.set(path, record);
+    this.#records.set(path, record);
     return record;
   }
 

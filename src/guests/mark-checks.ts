@@ -6,8 +6,6 @@
 import type { PeerId } from '../base/ids.ts';
 import { type FileRecord, type Span, isCorrupt } from '../cache/file-catalog.ts';
 import { SpanList, gapsIn, spansOf } from '../cache/sums/spans.ts';
-import { SHARED_RECORDS_FORMAT } from '../cluster/state/cluster-format.ts';
-import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { isWithin } from '../cluster/state/records/guests.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
@@ -21,7 +19,6 @@ import type { RingCopies } from './ring-copies.ts';
 
 export interface MarkCheckOptions {
   readonly self: PeerId;
-  readonly state: { readonly current: ClusterState };
   readonly changes: ChangesInForce;
   readonly repaired: RepairedCatalog;
   readonly checker: RecordChecker;
@@ -41,7 +38,7 @@ export async function checkMarks(options: MarkCheckOptions): Promise<unknown[]> 
   const { self, marks, changes, repaired, names } = options;
   const failures: unknown[] = [];
   const fail = (thrown: unknown): number => failures.push(thrown);
-  for (const mark of marks.progress.marks.filter((each) => !marks.isOpen(each))) {
+  for (const mark of marks.progress.marks) {
     await check(options, {
       cause: mark.cause,
       roots: mark.paths,
@@ -86,8 +83,8 @@ async function* differingBelow(
   mark: GuestMark,
   root: string,
 ): AsyncGenerator<readonly FileRecord[]> {
-  const { state, names, ownCopy, ring, progress, mounts } = options;
-  if (mark.cause === 'frees' || state.current.format < SHARED_RECORDS_FORMAT) {
+  const { names, ownCopy, ring, progress, mounts } = options;
+  if (mark.cause === 'frees') {
     yield* names.below(root);
     return;
   }

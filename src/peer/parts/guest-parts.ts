@@ -176,7 +176,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     };
   };
   return {
-    records: new BorrowedRecords({ changes, marks, catalog, names }),
+    records: new BorrowedRecords({ changes, catalog, names }),
     copy: (slice, signal) => copyForReader({ cache, loader, copies }, slice, signal),
     readiness: {
       isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,

@@ -16,7 +16,6 @@ import type { FileRecord } from '../../cache/file-catalog.ts';
 import { mayLackFreesAfter } from '../../cluster/state/apply/apply-free.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
 import type { Command } from '../../cluster/state/commands.ts';
-import { LOADS_FORMAT } from '../../cluster/state/records/changes.ts';
 import { reachOf } from '../../cluster/state/records/guests.ts';
 import { isActiveState, type JobRecord } from '../../cluster/state/records/job-record.ts';
 import { rulesOfMark, type LoadMark } from '../../cluster/state/records/load-marks.ts';
@@ -36,11 +35,6 @@ const ANY_FILE = { filters: {}, keeps: 'pinned' } as const;
 
 export interface GuestMark extends Pick<LoadMark, 'paths' | 'filters' | 'keeps'> {
   readonly cause: 'pass' | 'run' | 'frees';
-  /**
-   * The mark lasts while this job is active. That is needed before `LOADS_FORMAT`, when the log lacks the
-   * ends of passes.
-   */
-  readonly during?: JobId;
   /** Absent: a load may have fetched other bytes for the same version, so the guest has to compare checksums. */
   readonly keepsBytes?: true;
   /** The lowest number that a pass of this mark can have. Absent: 0. */
@@ -96,11 +90,9 @@ export class GuestMarks {
       hasUnknownBytes: true,
     };
     changes.ownDoubts.push((record) => this.over(record).some(({ cause }) => cause !== 'run'));
-    this.#markUnnumbered();
     state.onChange((next, { isSnapshot }) => {
       if (isSnapshot) this.#markGap(before);
       else if (next.jobs !== before.jobs) this.#markEnded(before);
-      if (next.jobs !== before.jobs) this.#markUnnumbered();
       if (next.frees !== before.frees) this.#markDroppedFrees();
       before = next;
     });
@@ -122,11 +114,6 @@ export class GuestMarks {
     return record.space === undefined
       ? this.progress.marks.filter((mark) => loadMarks.names(mark, record))
       : [];
-  }
-
-  /** Whether the job of the mark is still active, and so may still change records. */
-  isOpen({ during }: GuestMark): boolean {
-    return during !== undefined && isActive(this.#state.current.jobs.get(during));
   }
 
   /**
@@ -158,7 +145,7 @@ export class GuestMarks {
     const same = this.progress.marks.find((each) => textOf(each) === textOf(mark));
     const added = { ...mark, fromPass: Math.min(mark.fromPass ?? 0, (same ?? mark).fromPass ?? 0) };
     const others = this.progress.marks.filter((each) => each !== same);
-    const alike = others.filter((each) => each.cause === cause && !this.isOpen(each));
+    const alike = others.filter((each) => each.cause === cause);
     const isFull = alike.length >= MARK_MAX_COUNT;
     const marks = isFull ? others.filter((each) => !alike.includes(each)) : others;
     if (isFull)
@@ -194,13 +181,6 @@ export class GuestMarks {
     this.#marked.clear();
     for (const job of [...state.jobs.values()].filter(isActive)) this.#add(markOf(job, 'run'));
     this.#changes.notice({ roots: [''] });
-  }
-
-  #markUnnumbered(): void {
-    const { format, jobs } = this.#state.current;
-    for (const job of format < LOADS_FORMAT ? [...jobs.values()].filter(isActive) : [])
-      if (!this.progress.marks.some(({ during }) => during === job.id))
-        this.#add({ ...markOf(job, 'run'), during: job.id });
   }
 
   #markDroppedFrees(): void {

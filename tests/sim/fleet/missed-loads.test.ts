@@ -70,8 +70,9 @@ test.serial('missed loads: a kept file outlives more new files than the log list
     scene.world.ufs.put(`${ROOT}/new${at}`, Buffer.of(2));
   t.is((await scene.load({ ...ONE_COPY, keepDeleted: true })).state, 'SUCCEEDED');
   // The member gets a Raft snapshot in place of the entries that it has missed.
-  const entries = Array.from({ length: DEFAULT_TUNING.keepTailEntries + SNAPSHOT_EVERY_COUNT }, () =>
-    scene.ring.cluster.proposer.commit({ kind: 'job.prune', jobIds: [] }),
+  const entries = Array.from(
+    { length: DEFAULT_TUNING.keepTailEntries + SNAPSHOT_EVERY_COUNT },
+    () => scene.ring.cluster.proposer.commit({ kind: 'job.prune', jobIds: [] }),
   );
   await scene.settle('further entries', Promise.all(entries));
   await bringBack(scene, holder);

@@ -2,7 +2,7 @@
 import type { PassNumber } from '../../../../versions/loads/pass-number.ts';
 
 export class PassNumbers {
-  /** Undefined before the first listing, and before cluster format 8. */
+  /** Undefined before the first listing, and in an import. */
   current: PassNumber | undefined;
   readonly #take: () => Promise<PassNumber> | undefined;
   #taking: { readonly pass: number; readonly ended: Promise<unknown> | undefined } | undefined;
