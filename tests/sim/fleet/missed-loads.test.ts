@@ -7,6 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { RECENT_MAX_COUNT } from '../../../src/cluster/state/apply/apply-change.ts';
 import { JOB_LIMITS, UNPINNED_INDEX } from '../../../src/load/job/spec/spec.ts';
 import { DEFAULT_TUNING } from '../../../src/raft/options.ts';
+import { inCampaign } from '../../support/campaign.ts';
 import { MOUNT } from '../cluster/sim-ufs.ts';
 import { CONFIG, type FleetPeer } from './fleet-peer.ts';
 import { open, ROOT, type Scene } from './guest-scene.ts';
@@ -62,7 +63,7 @@ test.serial('missed loads: a deleted file beside those of a long index stays', a
   for (const peer of scene.peers) t.is(await scene.read(peer, path), 1);
 });
 
-test.serial('missed loads: a kept file outlives more new files than the log lists', async (t) => {
+inCampaign('missed loads: a kept file outlives more new files than the log lists', async (t) => {
   const { scene, holder, path } = await afterLoad(t);
   scene.world.ufs.delete(path);
   await scene.kill(holder);
