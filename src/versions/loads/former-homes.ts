@@ -2,8 +2,9 @@
  * When a load gives a file fewer copies than it had, some members are no longer its homes. This module
  * removes the file's record from them.
  *
- * They would otherwise serve the old version until the pass ends. They must not keep the new record either:
- * it does not name them, so a later load that is stopped half way would not replace it.
+ * They would otherwise serve the old version until the pass ends, and the load would evict other data in place of
+ * it. They must not keep the new record either: it does not name them, so a later load that is stopped half way
+ * would not replace it.
  */
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import { groupBy } from '../../base/collections/group-by.ts';

@@ -45,6 +45,24 @@ async function bringBack(scene: Scene, away: FleetPeer): Promise<void> {
   await scene.pass(20_000);
 }
 
+test.serial(
+  'missed loads: a deleted file is gone before its holder knows of the load',
+  async (t) => {
+    const { scene, holder, path } = await afterLoad(t);
+    const other = scene.peers.find((peer) => peer !== holder && peer !== scene.leader)!;
+    await scene.kill(holder);
+    scene.world.ufs.delete(path);
+    t.is((await scene.load(ONE_COPY)).state, 'SUCCEEDED');
+    scene.cutOff = { address: holder.address, but: other.address };
+    await scene.restart(holder);
+    await scene.until('the link', () =>
+      other.services!.cluster.ring.readPlacement().isReachable(holder.id),
+    );
+    await t.throwsAsync(scene.read(other, path), { code: 'ufs_not_found' });
+    t.deepEqual(holder.services!.cluster.state.current.loadMarks, []);
+  },
+);
+
 test.serial('missed loads: a file that is deleted in a directory of a long index', async (t) => {
   const { scene, holder, path } = await afterLoad(t);
   await scene.kill(holder);

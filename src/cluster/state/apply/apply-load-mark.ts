@@ -1,4 +1,4 @@
-/** Adds and ends the marks of loads, and keeps them bounded. A wider mark only costs further checks. */
+/** Adds and ends the marks of loads, and keeps them bounded. A wider mark makes its members check further files. */
 import type { PeerId } from '../../../base/ids.ts';
 import { compareUtf8 } from '../../../base/text/utf8-order.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';

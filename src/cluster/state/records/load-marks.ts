@@ -2,6 +2,9 @@
  * The mark that a pass leaves for the members which it has not reached. Those members may have records that
  * the pass has replaced or removed everywhere else. The mark outlives the job, and ends when each of them has
  * checked its records or has left.
+ *
+ * The mark names its members because it may be wider than the load, as for a long index file. At a member that has
+ * taken part in the pass, it would put other files in doubt.
  */
 import type { JobId, PeerId } from '../../../base/ids.ts';
 import { RootSet } from '../root-set.ts';
