@@ -140,8 +140,10 @@ export class SimPeer {
 
   /** As after SIGTERM, with the default times. Resolves with whether it may keep last copies of snapshots. */
   async stop(): Promise<boolean> {
+    const { running } = this;
     const mayKeep = await this.services!.life.drain();
-    this.crash(false);
+    // A restart may have come first.
+    if (this.running === running) this.crash(false);
     return mayKeep;
   }
 
