@@ -215,6 +215,11 @@ export class RingloadClient implements AsyncDisposable {
     return this.#value(call('GET /v1/whoami', cluster.caller, {}));
   }
 
+  /** Whether the S3 port takes a key pair with this id. */
+  async hasKey(key: string): Promise<boolean> {
+    return (await this.#value(call('GET /v1/whoami', cluster.caller, { key }))).hasKey === true;
+  }
+
   /** Lets every peer check itself, which takes up to 10 seconds. */
   async doctor(): Promise<ClusterChecks> {
     return this.#value(call('POST /v1/doctor', cluster.checks, {}), {

@@ -18,6 +18,7 @@ import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
 import { addressOf } from './peer-list.ts';
 import { USER_AGENT, WARNING_HEADER } from '../base/http/client-version.ts';
+import { SNAPSHOTS_HEADER } from '../base/http/snapshots-header.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 
 /** Far larger than any response about a job (1,000 failed files); protects against a faulty peer. */
@@ -61,6 +62,8 @@ export type Token = string | undefined | (() => string | undefined);
 
 interface ExchangerOptions {
   readonly token?: Token;
+  /** The choices of the snapshots that all requests read. */
+  readonly snapshots?: string | undefined;
   /** For each peer. Default 8. */
   readonly connectionMaxCount?: number;
   /** Authorities for `https:` origins, in PEM form. Default: those of Node. */
@@ -131,6 +134,7 @@ export class Exchanger {
     headers['user-agent'] = USER_AGENT;
     const token = this.#token();
     if (token !== undefined) headers['authorization'] = `Bearer ${token}`;
+    if (this.#options.snapshots) headers[SNAPSHOTS_HEADER] = this.#options.snapshots;
     const cluster = this.#options.cluster?.();
     if (cluster !== undefined) headers[CLUSTER_HEADER] = cluster;
     return headers;

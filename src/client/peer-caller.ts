@@ -49,6 +49,8 @@ export interface ClientOptions {
   /** Origins of the peers to ask, at least one. */
   readonly peers: readonly string[];
   readonly token?: Token;
+  /** The snapshots that it reads under their ordinary paths: each `choice` of `snapshots.shown`, joined. */
+  readonly snapshots?: string | undefined;
   /** The cluster to keep to. Default: that of the first response. */
   readonly clusterId?: string | undefined;
   /** Authorities for `https:` origins, in PEM form. Default: those of Node. */

@@ -52,6 +52,8 @@ export interface PeerStatus {
 export interface PeerChoiceOptions {
   readonly settings: { readonly peers: readonly string[]; readonly caFile: string | undefined };
   readonly token: () => string | undefined;
+  /** As a client takes them. */
+  readonly snapshots?: string | undefined;
   /** The id of the cluster that the members belong to. */
   readonly cluster?: () => string | undefined;
   readonly ca: string | undefined;

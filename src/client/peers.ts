@@ -15,6 +15,7 @@ import {
 } from './peer-choice.ts';
 import { CHECK_MS, retried } from './retried.ts';
 import { type Carrier, Transfers } from './transfers.ts';
+import { SNAPSHOTS_HEADER } from '../base/http/snapshots-header.ts';
 import { CLUSTER_HEADER } from '../base/http/cluster-header.ts';
 import { formatOpened, OPENED_HEADER } from '../base/http/opened-version.ts';
 import { RANGES_TARGET } from '../base/net/places.ts';
@@ -240,7 +241,9 @@ export class Peers {
     const token = this.#options.token();
     const cluster = this.#options.cluster?.();
     const meant = cluster === undefined ? '' : `${CLUSTER_HEADER}: ${cluster}\r\n`;
-    return `Host: ${host}\r\n${meant}${token === undefined ? '' : `Authorization: Bearer ${token}\r\n`}`;
+    const { snapshots } = this.#options;
+    const chosen = snapshots ? `${SNAPSHOTS_HEADER}: ${snapshots}\r\n` : '';
+    return `Host: ${host}\r\n${meant}${chosen}${token === undefined ? '' : `Authorization: Bearer ${token}\r\n`}`;
   }
 }
 

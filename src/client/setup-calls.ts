@@ -5,6 +5,7 @@ import { placementChange } from '../contract/schemas/cluster.ts';
 import * as setup from '../contract/schemas/setup.ts';
 import * as snapshots from '../contract/schemas/snapshots.ts';
 import type { PeerCaller } from './peer-caller.ts';
+import { ifNotFound } from './responses.ts';
 import { call, readReport, send, sender, type Routes } from './route-calls.ts';
 import type { EndedTag } from '../retention/cache-report.ts';
 import type { SetupEntry } from '../contract/values.ts';
@@ -38,6 +39,12 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, id });
     return (await send(caller, request)).snapshots.at(0);
   },
+  /** Those that reads at and below the path get now. A peer of 0.9.0 tells none. */
+  shown: (path: string) =>
+    send(caller, call('GET /v1/snapshots/shown', snapshots.shownSnapshots, { path })).then(
+      (found) => found.snapshots,
+      (thrown: unknown) => ifNotFound(thrown) ?? [],
+    ),
   /** The training jobs that have a name. It works without a leader. */
   jobs: (input: Routes['GET /v1/snapshots/jobs']['input'] = {}) =>
     send(caller, call('GET /v1/snapshots/jobs', snapshots.namedJobList, input)),

@@ -12,7 +12,14 @@ import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import { attemptOf } from './rest/attempts.ts';
 import { SignedGrants } from './rest/access/grants.ts';
-import { admission, findCaller, guard, requireCaller, type Callers } from './rest/access/guard.ts';
+import {
+  admission,
+  admitGrantee,
+  findCaller,
+  guard,
+  requireCaller,
+  type Callers,
+} from './rest/access/guard.ts';
 import { MASTER_ROUTES, RESOURCE_ROUTES } from './alluxio/enterprise.ts';
 import { loadRoutes } from './alluxio/load.ts';
 import { workerHealthRoute, workerRoutes } from './alluxio/worker/routes.ts';
@@ -73,7 +80,7 @@ export function createHttpApp(
   for (const route of routeTable(deps, { files: requestLimits.limited(services.files) }, options)) {
     const [method, path] = methodAndPath(route);
     router[method.toLowerCase() as Lowercase<typeof method>](route.pattern ?? path, async (ctx) => {
-      if (!ctx.state.caller && route.granteeOf) admit(ctx, route.granteeOf(ctx));
+      admitGrantee(ctx, route, admit);
       guard(ctx, route, callers);
       ctx.state.attempt = await attemptOf(ctx, route, deps);
       return serve(route, ctx, deps);

@@ -194,6 +194,7 @@ export const self = named('Self', {
 export const caller = named('Caller', {
   name: described(text, 'of the principal'),
   hasToken: described(flag, 'false if the peer serves the caller without a token'),
+  hasKey: optional(flag, 'only with `key`: whether the S3 port takes a key pair with that id'),
   role: described(choice(['read', 'load', 'admin']), 'the highest that it has on any path'),
   paths: optional(listOf(text), 'it may use only these, and what lies below them; absent: all'),
   loadPaths: optional(

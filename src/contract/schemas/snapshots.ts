@@ -87,6 +87,19 @@ export const snapshotList = named('SnapshotList', {
   guest: optional(flag, 'only with `stale`: true if the peer is a guest'),
 });
 
+export const shownSnapshots = named('ShownSnapshots', {
+  snapshots: listOf(
+    object({
+      root: described(path, 'the snapshot directory'),
+      id: text,
+      choice: described(
+        text,
+        'a request whose header X-Ringload-Snapshots has this text reads that snapshot under the ordinary paths. Join up to 256 of them without a separator',
+      ),
+    }),
+  ),
+});
+
 export const snapshotsRemoved = named('SnapshotsRemoved', {
   removed: listOf(text, 'their ids'),
   endedTags,

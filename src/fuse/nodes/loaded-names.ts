@@ -5,6 +5,7 @@
  *
  * Writers on several hosts expect each other's files at once, so a mount that writes takes only the pages.
  */
+import { followingCurrent } from '../../base/model/snapshots/snapshot-cursor.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { endsBefore, mayBeCovered } from './empty-objects.ts';
 import { shownName } from './names.ts';
@@ -136,12 +137,7 @@ export class LoadedNames {
       files: all,
       next,
       checked,
-    } = await client.children({
-      path,
-      after,
-      limit: PAGE_COUNT,
-      loaded: true,
-    });
+    } = followingCurrent(await client.children({ path, after, limit: PAGE_COUNT, loaded: true }));
     const mayBeDirectory = (name: string): boolean => {
       const first = all[countLeading(all, (it) => compareUtf8(it.path, `${name}/`) < 0)];
       return first?.path.startsWith(`${name}/`) ?? endsBefore(name, next);

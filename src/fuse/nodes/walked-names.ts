@@ -11,6 +11,7 @@
  * So is a directory at or above something that was written on top of the snapshot. Writers on several hosts expect
  * each other's files there at once, and freshness rules apply to those files.
  */
+import { followingCurrent } from '../../base/model/snapshots/snapshot-cursor.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { RingloadError } from '../../base/errors.ts';
 import { SNAPSHOT_DIRECTORY, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
@@ -97,7 +98,7 @@ export class WalkedNames {
   async #ask(path: string, after: string | undefined): Promise<Level> {
     const { client, counters } = this.#options;
     const stamp = this.#validity.stamp();
-    const listed = await client.children({ path, after, limit: PAGE_COUNT });
+    const listed = followingCurrent(await client.children({ path, after, limit: PAGE_COUNT }));
     counters.listedPages++;
     return { listed, stamp };
   }
@@ -160,7 +161,7 @@ export class WalkedNames {
     const stamp = this.#validity.stamp();
     counters.namePages++;
     const request = { path: root, after, limit: PAGE_COUNT, recursive: true } as const;
-    const listed = await client.children(request);
+    const listed = followingCurrent(await client.children(request));
     if (listed.walkRoot === undefined) {
       this.#pagers.delete(root);
       throw new RingloadError('conflict', `the pages of ${root} do not serve a walk`);

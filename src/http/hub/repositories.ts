@@ -16,6 +16,7 @@ import {
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
+import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
 import { isCorrupt, type FileRecord } from '../../cache/file-catalog.ts';
 import type { FileSource } from '../../read/engine/door.ts';
@@ -158,14 +159,11 @@ export class HubRepositories {
   }
 
   /** The cached branches and tags that the caller may read: their commits, and whether a load fixes them. */
-  async cachedRefs(
-    { caller }: Reader,
-    plain: string | undefined,
-  ): Promise<Map<string, MarkedFile>> {
+  async cachedRefs(reader: Reader, plain: string | undefined): Promise<Map<string, MarkedFile>> {
     const refs = new Map<string, MarkedFile>();
-    for (const root of plain ? await this.#rootsFor(caller, plain) : []) {
+    for (const root of plain ? await this.#rootsFor(reader.caller, plain) : []) {
       const revision = placeOf(root)?.revision ?? DEFAULT_REVISION;
-      const index = isCommit(revision) ? undefined : await this.#cachedIndex(root);
+      const index = isCommit(revision) ? undefined : await this.#shownIndex(reader, root);
       if (index) refs.set(revision, index);
     }
     return refs;
@@ -239,7 +237,7 @@ export class HubRepositories {
     const pinned = `${plain}@${commit}`;
     const cachedAt = async (roots: readonly string[]): Promise<HubRepository | undefined> => {
       for (const root of roots.filter((each) => this.#mayRead(reader.caller, each))) {
-        const index = await this.#cachedIndex(root);
+        const index = await this.#cachedIndex(reader, root);
         if (index?.version !== commit) continue;
         this.#roots.set(pinned, root);
         const opened = await this.#opened(reader, plain, index).catch(() => undefined);
@@ -260,7 +258,7 @@ export class HubRepositories {
 
   async #at(reader: Reader, plain: string, root: string): Promise<HubRepository> {
     const asked = reader.files.find(`${root}/${HUB_INDEX_FILE}`);
-    const cached = () => this.#cachedIndex(root);
+    const cached = () => this.#cachedIndex(reader, root);
     const index = await orCached(this.#parts, root, asked, { cached, quality: 'older' });
     const opened = await this.#opened(reader, plain, index);
     const { version, sizeBytes, attributes, source } = index;
@@ -279,10 +277,22 @@ export class HubRepositories {
     return { ...parsed, root, hub: { plain, index, info: infoIn(index.attributes) } };
   }
 
+  /** After a rollback, the last load has brought another index than the snapshot has. */
+  async #shownIndex(reader: Reader, root: string): Promise<MarkedFile | undefined> {
+    const page = await reader.files
+      .list({ root: `${root}/${HUB_INDEX_FILE}`, limit: 1 })
+      .catch(() => undefined);
+    const [shown] = page?.files ?? [];
+    return shown?.snapshot === undefined
+      ? this.#cachedIndex(reader, root)
+      : { ...shown, source: 'catalog' };
+  }
+
   /** The index that a load has brought, or else the one that was read last. */
-  async #cachedIndex(root: string): Promise<MarkedFile | undefined> {
+  async #cachedIndex({ caller, files }: Reader, root: string): Promise<MarkedFile | undefined> {
     const { revisions } = this.#parts;
     const path = `${root}/${HUB_INDEX_FILE}`;
+    if (chosenPath(caller.snapshots, path) !== path) return files.find(path);
     const loaded = await revisions.recordOf(path);
     if (loaded) return { ...loaded, source: 'catalog' };
     const note = await revisions.recordOf(`${root}/${HUB_NOTE_FILE}`);

@@ -5,7 +5,7 @@ import { RingloadError } from '../../base/errors.ts';
 import { type FileSource, parsedLevel } from '../../read/engine/door.ts';
 import type { MarkedFile } from '../../read/engine/records/store-lookups.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
-import { cursorOf } from '../../read/engine/permitted-files.ts';
+import { nextOf } from '../../read/engine/permitted-files.ts';
 import { LivePaths } from '../../stores/live-paths.ts';
 import { pagesOf } from '../../stores/browse.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
@@ -60,7 +60,7 @@ export async function openFolder(
   const list = async (after?: string) => {
     const asked = { prefix: `${root}/`, delimiter: '', limit: PAGE_MAX_COUNT, after };
     const page = parsedLevel(await files.browse(asked));
-    return { ...page, next: page.done ? undefined : cursorOf(page) };
+    return { ...page, next: page.done ? undefined : nextOf(page) };
   };
   const found: HubFile[] = [];
   const hash = createHash('sha1');

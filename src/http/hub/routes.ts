@@ -223,7 +223,7 @@ async function send(asked: Asked): Promise<undefined> {
   const name = restOf(ctx, 'file');
   const file = fileIn(repository.files, name);
   if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
-  advise(ctx, repository, name);
+  if (asked.reader.caller.snapshots === undefined) advise(ctx, repository, name);
   const mirroredPath = repository.hub && `${repository.root}/${file.path}`;
   const { path, found } = await findFile(asked, file).catch((thrown: unknown) => {
     throw whileUnreachable(thrown, mirroredPath);

@@ -88,7 +88,8 @@ export function checkRequest(deps: HttpDeps, port: PortRole): HttpMiddleware {
   return async (ctx, next) => {
     const { limits, clusterId } = deps.services;
     refuseOtherCluster(ctx, clusterId);
-    if (ctx.state.caller && clusterId !== undefined) ctx.set(CLUSTER_HEADER, clusterId);
+    const mayKnow = ctx.state.caller ?? ctx.get(CLUSTER_HEADER) === clusterId;
+    if (mayKnow && clusterId !== undefined) ctx.set(CLUSTER_HEADER, clusterId);
     const release = ctx.state.caller && releaseOfAgent(ctx.get('User-Agent'));
     const warning = release && ageWarning('this client', release);
     if (warning) ctx.set(WARNING_HEADER, warning);

@@ -44,11 +44,12 @@ export interface Route<Name extends string = string, Types = unknown> {
   readonly role: RouteRole;
   /** The role for requests with Alluxio's `opType=progress`. Default: `role`. */
   readonly progressRole?: Role;
-  /**
-   * For a request without a valid token: the principal whose grant it has. Undefined: it has no grant.
-   * @throws for a grant that is not valid
-   */
-  readonly granteeOf?: (ctx: RouteContext) => Principal | undefined;
+  /** Present if a grant can stand in for a token. */
+  readonly grant?: {
+    readonly textIn: (ctx: RouteContext) => string;
+    /** Undefined: the text is no grant. @throws for a grant that is not valid */
+    readonly granteeOf: (text: string, ctx: RouteContext) => Principal | undefined;
+  };
   /** Absent for a foreign route. */
   readonly operation?: Operation;
   /** Resolves with the value to send as JSON, or with undefined if it has set the response itself. */

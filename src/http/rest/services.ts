@@ -77,6 +77,8 @@ export interface HttpServices {
   readonly pathOfBucket: (name: string) => string | undefined;
   /** Undefined: this peer has no local socket. */
   readonly offerPlaces?: (caller: Principal) => PlaceOffer | undefined;
+  /** Whether the S3 port takes a key pair with this id. */
+  readonly hasKey?: (id: string) => boolean;
   readonly health: Calls<HealthService>;
   readonly metrics: Pick<Metrics, 'contentType' | 'render' | 'seenBy'>;
   /** Limits of requests, and the default segment size. */

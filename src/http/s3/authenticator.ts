@@ -1,11 +1,18 @@
 /**
  * Finds out who sent a request: a client that signed it with one of the cluster's key pairs (in the
- * Authorization header or in a presigned URL), or an anonymous client if those are allowed.
+ * Authorization header or in a presigned URL), or an anonymous client if those are allowed. A job signs with a
+ * key pair that is made from such a pair (`job-credentials.ts`).
  */
 import { foreignNameIn, isFromForeignPage, unknownNameMessage } from '../../auth/foreign-page.ts';
+import { type JobCredential, jobKeyOf, KEY_MARK, splitJobKey } from '../../auth/job-credentials.ts';
 import { ONLY_OWN_USER, type Tokenless, tokenlessPrincipal } from '../../auth/tokenless.ts';
 import type { UserMark } from '../../base/net/own-user.ts';
-import { ANYONE, includesRole, type Principal } from '../../read/rights/principal.ts';
+import {
+  ANYONE,
+  includesRole,
+  type Principal,
+  withSnapshots,
+} from '../../read/rights/principal.ts';
 import type { HeaderMap } from '../../base/http/header-map.ts';
 import { S3Error } from './s3-error.ts';
 import {
@@ -14,7 +21,7 @@ import {
   type ParsedRequest,
   type SignedParts,
 } from './sigv4.ts';
-import type { Target } from './target.ts';
+import { queryValue, type Target } from './target.ts';
 
 export type Caller =
   | { readonly kind: 'anonymous'; readonly principal: Principal }
@@ -53,6 +60,8 @@ export interface Call extends ParsedRequest {
 }
 
 const ALGORITHM = 'AWS4-HMAC-SHA256';
+const KEY_ID = /^(?:AWS |AWS4-.*?Credential=)?(.*?)(?:\/\d{8}\/|:[^:]*$|$)/;
+const NESTED_JOB_MAX_COUNT = 8;
 
 export class Authenticator {
   readonly #wallMs: () => number;
@@ -64,7 +73,7 @@ export class Authenticator {
   constructor({ wallMs, ...clients }: AuthenticatorOptions) {
     this.#wallMs = wallMs;
     this.#clients = clients;
-    this.#verifier = new SignatureVerifier({ ...clients, wallMs });
+    this.#verifier = this.#verifierOf(clients);
   }
 
   /** From now on, only these clients are served. */
@@ -72,7 +81,13 @@ export class Authenticator {
     this.#clients = clients;
     this.#ownHost = undefined;
     // The old verifier keeps signing keys of secrets that may have changed.
-    this.#verifier = new SignatureVerifier({ ...clients, wallMs: this.#wallMs });
+    this.#verifier = this.#verifierOf(clients);
+  }
+
+  #verifierOf({ accessKeys, ...clients }: S3Clients): SignatureVerifier {
+    const get = (id: string): string | undefined =>
+      accessKeys.get(id) ?? derivedKeyOf(accessKeys, id)?.secret;
+    return new SignatureVerifier({ ...clients, accessKeys: { get }, wallMs: this.#wallMs });
   }
 
   /** Whether any client without a key pair may write. */
@@ -86,19 +101,31 @@ export class Authenticator {
     const anonymous = tokenlessPrincipal(unsigned, isOwnUser);
     if (!anonymous && unsigned.ownUser) throw new S3Error('AccessDenied', ONLY_OWN_USER);
     // Most S3 clients sign with whatever key pair they find.
+    const job = jobKeyIn(request);
+    const snapshots = job?.snapshots ?? '';
     if (accessKeys.size === 0 && anonymous && isSigned(request)) {
       this.#refuseForeignPage(request);
-      return { kind: 'unverified', principal: anonymous };
+      return { kind: 'unverified', principal: withSnapshots(anonymous, snapshots) };
     }
-    const parts = signedPartsOf(request);
+    // A job whose user has no key pair signs only to name its snapshots.
+    const parts = job?.own === '' ? undefined : signedPartsOf(request);
     if (parts) {
       const verified = this.#verifier.verify(request, parts);
-      const principal = owners?.get(verified.accessKeyId) ?? ANYONE;
-      return { kind: 'signed', ...verified, principal };
+      const id = verified.accessKeyId;
+      const derived = accessKeys.has(id) ? undefined : derivedKeyOf(accessKeys, id);
+      const owner = owners?.get(derived?.ownId ?? id) ?? ANYONE;
+      return {
+        kind: 'signed',
+        ...verified,
+        principal: withSnapshots(owner, derived?.snapshots ?? ''),
+      };
     }
     if (!anonymous) throw new S3Error('AccessDenied');
     this.#refuseForeignPage(request);
-    return { kind: 'anonymous', principal: anonymous };
+    return {
+      kind: job ? 'unverified' : 'anonymous',
+      principal: withSnapshots(anonymous, snapshots),
+    };
   }
 
   /**
@@ -119,6 +146,33 @@ export class Authenticator {
     if (name !== undefined) throw new S3Error('AccessDenied', unknownNameMessage(name));
     this.#ownHost = host;
   }
+}
+
+/** The key pair of a job, if it is made from one of these. */
+function derivedKeyOf(
+  accessKeys: S3Clients['accessKeys'],
+  id: string,
+  depth = 1,
+): { readonly ownId: string; readonly secret: string; readonly snapshots: string } | undefined {
+  const job = depth <= NESTED_JOB_MAX_COUNT ? splitJobKey(id) : undefined;
+  if (!job) return undefined;
+  const secret = accessKeys.get(job.own);
+  const outer =
+    secret === undefined
+      ? derivedKeyOf(accessKeys, job.own, depth + 1)
+      : { ownId: job.own, secret };
+  if (!outer) return undefined;
+  const derived = jobKeyOf({ id: job.own, secret: outer.secret }, job.snapshots);
+  return { ownId: outer.ownId, secret: derived.secret, snapshots: job.snapshots };
+}
+
+/** Of the key that the request names in a signature of version 2 or 4. Nothing is verified. */
+function jobKeyIn({ target, headers }: ParsedRequest): JobCredential | undefined {
+  const text =
+    headers.find('authorization') ??
+    queryValue(target, 'X-Amz-Credential') ??
+    queryValue(target, 'AWSAccessKeyId');
+  return text?.includes(KEY_MARK) ? splitJobKey(KEY_ID.exec(text)?.[1] ?? '') : undefined;
 }
 
 /** Whether the request has a signature of any kind. */

@@ -1,8 +1,8 @@
 /**
  * ListObjects, versions 1 and 2. The keys come from the under store, in the order of their UTF-8 bytes.
  *
- * A continuation token is the last key or group of its page, in base64. So every peer can continue a
- * listing, even after all peers were restarted.
+ * A continuation token is the last key or group of its page, with the id of its snapshot, in base64. So
+ * every peer can continue a listing, even after all peers were restarted. The marker of version 1 is only a key.
  */
 import { asAtStore } from '../../base/model/timed-version.ts';
 import { toRingloadError } from '../../base/errors.ts';
@@ -13,7 +13,7 @@ import {
   type LevelRequest,
   type NameLevel,
 } from '../../read/engine/door.ts';
-import { cursorOf, type PermittedNames } from '../../read/engine/permitted-files.ts';
+import { cursorOf, nextOf, type PermittedNames } from '../../read/engine/permitted-files.ts';
 import { entityTagOf } from '../../contract/conditions.ts';
 import { isOwnFile, kindOf } from '../../stores/table.ts';
 import { groupOf } from '../../stores/browse.ts';
@@ -43,6 +43,8 @@ interface Page {
   caveats: Caveats;
   /** The last key or group. */
   last?: string;
+  /** The same with its snapshot, if it is in one. */
+  next?: string | undefined;
 }
 
 type Names = Pick<PermittedNames, 'browse'>;
@@ -88,7 +90,8 @@ export async function listObjects(
       .map((object) => listed(object, base, withOwner)),
     commonPrefixes: page.groups,
     isTruncated,
-    ...(isTruncated && last !== undefined && { next: apiVersion === 2 ? tokenOf(last) : last }),
+    ...(isTruncated &&
+      last !== undefined && { next: apiVersion === 2 ? tokenOf(page.next ?? last) : last }),
   });
   const response = xmlResponse(200, xml);
   const fields = CAVEAT_FIELDS.filter(([name]) => page.caveats[name]).map(([, field]) => field);
@@ -124,11 +127,14 @@ async function addFrom(names: Names, mount: BucketMount, ask: Ask, page: Page): 
     if (count === 0) return;
     page.groups.push(group);
     page.last = group;
+    page.next = undefined;
   } else {
     page.objects.push(...found.objects);
     page.groups.push(...found.groups.map((path) => path.slice(base.length)));
     page.isTruncated = !found.done;
-    if (count > 0 || found.cursor !== undefined) page.last = cursorOf(found).slice(base.length);
+    if (count === 0 && found.cursor === undefined) return;
+    page.last = cursorOf(found).slice(base.length);
+    page.next = nextOf(found).slice(base.length);
   }
 }
 

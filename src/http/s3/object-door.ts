@@ -2,6 +2,7 @@
 import { namesVersion, parseRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import { HeaderMap } from '../../base/http/header-map.ts';
 import { afterRenames } from '../../base/http/renaming.ts';
+import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { DescribedFile } from '../../cache/file-catalog.ts';
 import type {
@@ -110,7 +111,7 @@ class ObjectRequest implements FileRequest, FoundResponder {
   readonly #call: ObjectCall;
 
   constructor(asker: Asker, path: string, call: ObjectCall) {
-    this.path = path;
+    this.path = chosenPath(asker.principal.snapshots, path);
     this.principal = asker.principal;
     this.range = call.range;
     this.isHead = call.isHead;

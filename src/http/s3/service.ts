@@ -10,6 +10,7 @@ import type { StopSignal } from '../../base/stop-signal.ts';
 import { linkResolver } from '../../read/rights/link-rights.ts';
 import { NOBODY } from '../../read/rights/principal.ts';
 import { within, type Clock } from '../../base/clock.ts';
+import { CLUSTER_HEADER } from '../../base/http/cluster-header.ts';
 import { HeaderMap, type Field } from '../../base/http/header-map.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { NameSource } from '../../read/engine/door.ts';
@@ -39,6 +40,7 @@ export interface S3ServiceOptions {
   readonly region: string;
   /** Host names below this one begin with the name of a bucket. Default: the path always has it. */
   readonly domain?: string;
+  readonly clusterId?: string | undefined;
   readonly newRequestId: () => string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -60,6 +62,17 @@ export class S3Service {
 
   /** Never rejects: every error becomes a response. */
   async respond(request: S3Request): Promise<S3Response> {
+    const response = await this.#respond(request);
+    const { clusterId = '' } = this.#options;
+    const isNamed =
+      request.method === 'HEAD' &&
+      new HeaderMap(request.headers).find(CLUSTER_HEADER) === clusterId;
+    return isNamed
+      ? { ...response, headers: [...response.headers, [CLUSTER_HEADER, clusterId]] }
+      : response;
+  }
+
+  async #respond(request: S3Request): Promise<S3Response> {
     const requestId = this.#options.newRequestId();
     let principal = NOBODY;
     const refuse = (thrown: unknown): S3Response =>

@@ -39,7 +39,8 @@ export interface ParsedRequest {
 }
 
 export interface VerifierOptions {
-  readonly accessKeys: ReadonlyMap<string, string>;
+  /** Secrets by access key id. */
+  readonly accessKeys: Pick<ReadonlyMap<string, string>, 'get'>;
   readonly region?: string;
   readonly wallMs: () => number;
 }

@@ -6,7 +6,7 @@ import type { PlaceOffer } from '../../base/net/places.ts';
 import { createHttpApp } from '../../http/app.ts';
 import type { Principal } from '../../read/rights/principal.ts';
 import { type LocalSocket, offerOf } from '../../read/server/io/place-offer.ts';
-import { restCallers } from './access-parts.ts';
+import { restCallers, s3Clients } from './access-parts.ts';
 import type { Wiring } from './cluster/cluster-parts.ts';
 import type { ReadParts } from './read-parts.ts';
 import type { HubRepositories } from '../../http/hub/repositories.ts';
@@ -28,8 +28,9 @@ export function restRoutesOf(context: Context, socket: LocalSocket | undefined):
       ...offerOf(socket, caller),
       ...(cluster.guests.follower && { guest: cluster.announcement.address }),
     };
+  const hasKey = (id: string): boolean => s3Clients(settings, access.list).accessKeys.has(id);
   const app = createHttpApp(
-    { ...context.services, offerPlaces },
+    { ...context.services, offerPlaces, hasKey },
     {
       logger,
       clock: platform.clock,

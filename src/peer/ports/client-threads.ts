@@ -212,7 +212,7 @@ function fixedResponse(error: Error): ThreadResponse {
 }
 
 function createService({
-  wiring: { settings, local, logger },
+  wiring: { settings, local, cluster, logger },
   reads,
   writing,
 }: Context): S3Service {
@@ -225,6 +225,7 @@ function createService({
     authenticator: writing.authenticator,
     region: region === '' ? DEFAULT_REGION : region,
     domain,
+    clusterId: cluster.membership.clusterId,
     newRequestId,
     clock: local.clock,
     logger,

@@ -1,6 +1,7 @@
 /** A thread that serves clients: the engine, its doors, and the server. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { meteredFiles } from '../parts/metered-sources.ts';
+import { HeaderMap } from '../../base/http/header-map.ts';
 import { WaitMeter } from '../../base/waits/wait-meter.ts';
 import { workerData } from 'node:worker_threads';
 import type { Principal } from '../../read/rights/principal.ts';
@@ -199,7 +200,10 @@ const files: ThreadFiles = new ThreadFiles({
 const places = new FilePlaces({
   principalOf: (token) => {
     // The local socket serves only the peer's own user and root.
-    const principal = doors.principalOf(token === undefined ? '' : `Bearer ${token}`, true);
+    const principal = doors.principalOf(
+      HeaderMap.ofFlat(token === undefined ? [] : ['authorization', `Bearer ${token}`]),
+      true,
+    );
     const { localSocket } = data;
     return principal && localSocket && mayGetDescriptors(localSocket, principal)
       ? principal

@@ -186,12 +186,20 @@ interface OfPrincipal {
   readonly by?: string | undefined;
 }
 
-export interface FilesRequest extends ScanRequest, OfPrincipal {
+/** Which snapshots a listing shows. Default: the current ones. */
+export interface OfSnapshots {
+  /** As a principal has them. */
+  readonly snapshots?: string | undefined;
+  /** The id of the snapshot in which the page before has ended. */
+  readonly continues?: string | undefined;
+}
+
+export interface FilesRequest extends ScanRequest, OfPrincipal, OfSnapshots {
   /** True: if members do not respond, find out whether the others know all files. That reads all records of the load. */
   readonly check?: boolean;
 }
 
-export interface LevelRequest extends BrowseRequest, OfPrincipal {
+export interface LevelRequest extends BrowseRequest, OfPrincipal, OfSnapshots {
   /** The mount whose store is asked. Default: the innermost one that has the prefix. */
   readonly mount?: string;
   /** True: the store's own page, whatever is loaded. It waits for the store, and fails with it. */
@@ -229,6 +237,8 @@ export interface NameLevel extends BrowsePage, Caveats {
   readonly walkRoot?: string;
   /** Only of such a page: at and below these paths it shows the store, because they were written since the snapshot. */
   readonly written?: readonly string[];
+  /** The id of the snapshot in which the page ends, unless its path names that. */
+  readonly endsIn?: string;
 }
 
 export function parsedLevel(page: NameLevel | string): NameLevel {

@@ -1,5 +1,6 @@
 /** Where this cache has the bytes of a file, for a folder on this host that reads them by itself, or for any that wants short ranges. */
 import type { PlaceRequest, ReadPlace, WantedPlace } from '../../base/net/places.ts';
+import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { SharedSegments } from '../../cache/index/shared-segments.ts';
 import { type FoundPlace, heldRange, type PlannedHead, type Planned } from '../read-plan.ts';
@@ -104,11 +105,12 @@ export class FilePlaces {
     const asked: Promise<unknown>[] = [];
     for (const [path, version] of wanted) {
       if (records.has(path) || !isFilePath(path) || !mayUse(principal, path)) continue;
-      const record = findRecord(path);
+      const chosen = chosenPath(principal.snapshots, path);
+      const record = findRecord(chosen);
       records.set(path, record);
       if (!record && findSoon) {
         asked.push(
-          findSoon(path, version).then((found) => records.set(path, found && { record: found })),
+          findSoon(chosen, version).then((found) => records.set(path, found && { record: found })),
         );
       }
     }

@@ -12,7 +12,7 @@ import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import { LivePaths, type WrittenMount } from '../../stores/live-paths.ts';
 import { isOwnFile } from '../../stores/table.ts';
-import { keptPage } from '../../stores/browse.ts';
+import { HIGHEST, keptPage } from '../../stores/browse.ts';
 import { comparePaths, isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { BrowseRequest, ListingGap, UfsObject } from '../../stores/under-store.ts';
 import type {
@@ -29,7 +29,9 @@ import type {
   OpenRange,
 } from './door.ts';
 import type { MarkedFile } from './records/store-lookups.ts';
-import { livePathOf } from '../../base/model/snapshots/snapshot-path.ts';
+import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
+import { cursorIn, splitCursor } from '../../base/model/snapshots/snapshot-cursor.ts';
+import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { checkedOfAll, type Checked } from '../../base/model/checked.ts';
 import { withMarkerAttributes } from './records/markers.ts';
 import { caveatsOf, parsedLevel, type Caveats } from './door.ts';
@@ -90,7 +92,8 @@ export class PermittedNames {
   }
 
   /** The cached files at and below `root` that are the principal's. @throws forbidden if none can be */
-  async list(request: FilesRequest): Promise<FilePage> {
+  async list(asked: FilesRequest): Promise<FilePage> {
+    const request = this.#inSnapshots(asked);
     const { root, limit } = request;
     const parts = partsOf(this.principal, root);
     if (parts.length === 0) requireUse(this.principal, root);
@@ -110,9 +113,11 @@ export class PermittedNames {
       next = page.next ?? (isFull ? files.at(-1)?.path : undefined);
       if (next !== undefined) break;
     }
+    const last = files.at(-1);
+    const endsIn = last && !snapshotPlaceOf(last.path) ? last.snapshot : undefined;
     return {
       files,
-      ...(next !== undefined && { next }),
+      ...(next !== undefined && { next: cursorIn(endsIn, next) }),
       ...(liveStores.length > 0 && { liveStores }),
       ...(unanswered.size > 0 && {
         unanswered: [...unanswered],
@@ -130,7 +135,7 @@ export class PermittedNames {
     const { paths } = this.principal;
     if (paths && !isAmong(paths, livePathOf(directory))) requireUse(this.principal, directory);
     const page = await this.#source.browse({
-      ...request,
+      ...this.#inSnapshots(request),
       by: this.principal.name,
       ...(await this.links.limit([request.mount ?? directory])),
     });
@@ -189,8 +194,14 @@ export class PermittedNames {
       ...caveatsOf(page),
       ...(walkRoot !== undefined && { walkRoot }),
       ...(page.written && { written: page.written }),
-      ...(!page.done && { next: cursorOf(page) }),
+      ...(!page.done && { next: nextOf(page) }),
     };
+  }
+
+  #inSnapshots<Request extends FilesRequest | LevelRequest>(request: Request): Request {
+    const { snapshots } = this.principal;
+    const cursor = splitCursor(request.after);
+    return { ...request, ...(cursor.continues && cursor), ...(snapshots && { snapshots }) };
   }
 
   #listPart(request: FilesRequest): Promise<FilePage> {
@@ -221,6 +232,13 @@ export function cursorOf({ cursor, objects, groups }: NameLevel): string {
   return cursor ?? (comparePaths(object, group) < 0 ? group : object);
 }
 
+/** The cursor with which a client gets the next page, of the same snapshot. */
+export function nextOf(page: NameLevel): string {
+  const after = cursorOf(page);
+  const endsWithGroup = page.endsIn !== undefined && after === page.groups.at(-1);
+  return cursorIn(page.endsIn, endsWithGroup ? after + HIGHEST : after);
+}
+
 /** False if the page shows that its store lists in an order of its own. */
 export function isInOrder(
   { objects, groups, cursor }: NameLevel,
@@ -242,14 +260,15 @@ export class PermittedFiles extends PermittedNames implements FileService {
     this.#files = files;
   }
 
+  /** A file of a chosen snapshot has its path in that snapshot. */
   async find(path: string): Promise<MarkedFile> {
     requireUse(this.principal, path);
-    return this.links.found(path, () => this.#files.find(path));
+    return this.links.found(path, () => this.#files.find(this.#chosen(path)));
   }
 
   /** As {@link find}, for a client that asks for the metadata. */
   async stat(path: string): Promise<MarkedFile> {
-    return withMarkerAttributes(await this.find(path), this.#files);
+    return { ...(await withMarkerAttributes(await this.find(path), this.#files)), path };
   }
 
   /** The rights were checked when that version of the file was found. */
@@ -260,14 +279,19 @@ export class PermittedFiles extends PermittedNames implements FileService {
   async placement(path: string, from?: number): Promise<FilePlacement> {
     const { links } = this;
     requireUse(this.principal, path);
-    const placement = await this.#files.placement(path, from).catch(async (thrown: unknown) => {
+    const chosen = this.#chosen(path);
+    const placement = await this.#files.placement(chosen, from).catch(async (thrown: unknown) => {
       // The error could reveal the size of a foreign file, or that there is none.
       if (links.concern(path)) {
-        await links.require(await this.#files.find(path).catch(() => ({ path })));
+        await links.require(await this.#files.find(chosen).catch(() => ({ path })));
       }
       throw thrown;
     });
     await links.require(placement.record);
-    return placement;
+    return { ...placement, record: { ...placement.record, path } };
+  }
+
+  #chosen(path: string): string {
+    return chosenPath(this.principal.snapshots, path);
   }
 }

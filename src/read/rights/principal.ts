@@ -28,10 +28,21 @@ export interface Principal {
   readonly loadPaths?: readonly string[];
   /** Absent: it has none. */
   readonly limits?: PrincipalLimits;
+  /** Those that it has chosen for this request, as `chosenPath` takes them. Absent: it reads the current ones. */
+  readonly snapshots?: string;
+}
+
+/** @param snapshots empty: it has chosen none */
+export function withSnapshots(principal: Principal, snapshots: string): Principal {
+  return snapshots === '' ? principal : { ...principal, snapshots };
 }
 
 /** Everybody, as long as nobody has to present a token. */
 export const ANYONE: Principal = { name: ANYONE_NAME, role: 'admin' };
+
+export function isAnyone({ name, role }: Principal): boolean {
+  return name === ANYONE.name && role === ANYONE.role;
+}
 
 /** A caller without a valid token, where one is wanted. */
 export const NOBODY: Principal = { name: 'nobody', role: 'read', paths: [] };

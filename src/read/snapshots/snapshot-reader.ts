@@ -1,8 +1,10 @@
 /**
- * The engine with snapshots. This is the only place that maps a path to a snapshot, for all doors.
+ * The engine with snapshots. It decides which snapshot a path shows, for all doors.
  *
  * - The own path of a snapshot shows exactly its files.
  * - A root shows its current snapshot, but for those of `later-writes.ts`. These are found as any other file.
+ * - For a reader that has chosen a snapshot, its root shows that one (`chosen-snapshots.ts`). A door asks for such a
+ *   file by its own path. A listing goes on in the snapshot of its page before, or fails if that is gone.
  * - A root in a live store shows the store. Only the listing of its directory `.snapshot` has the own paths.
  * - A listing from above a root has the names of the store, with those of the root in their place.
  * - Each read and listing waits until this peer may serve (`currency.ts`), except in a known own path.
@@ -18,12 +20,14 @@ import type { ObjectAttributes } from '../../base/model/object-attributes.ts';
 import {
   asSeenFrom,
   livePathOf,
+  rootOfId,
   SNAPSHOT_DIRECTORY,
   snapshotPathOf,
   snapshotPlaceOf,
   type SnapshotPlace,
 } from '../../base/model/snapshots/snapshot-path.ts';
-import type { FileRecord, ScanRequest } from '../../cache/file-catalog.ts';
+import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
+import { catalogRange, type FileRecord, type ScanRequest } from '../../cache/file-catalog.ts';
 import {
   currentOf,
   shownBy,
@@ -40,6 +44,7 @@ import {
   type FilesRequest,
   type LevelRequest,
   type NameLevel,
+  type OfSnapshots,
 } from '../engine/door.ts';
 import type { Wanted } from '../engine/records/wanted.ts';
 import type { MarkedFile } from '../engine/records/store-lookups.ts';
@@ -48,6 +53,7 @@ import { FileReader, type FileReaderOptions } from '../engine/file-reader.ts';
 import { comparePaths, isAtOrBelow } from '../../stores/path.ts';
 import type { ListingGap } from '../../stores/under-store.ts';
 import { withOwnOrder, levelOf, levelRunOf, storeRunOf, type LevelRun } from './levels.ts';
+import { browseChosen, listChosen } from './chosen-listings.ts';
 import { LackedNames } from './lacked-names.ts';
 import { filledRun, mergeRuns, type Run } from './runs.ts';
 import type { SnapshotNames } from './snapshot-names.ts';
@@ -79,6 +85,8 @@ interface ReadWays<T> {
   readonly plain: () => Promise<T>;
   readonly withSnapshots: () => Promise<T>;
 }
+
+type Listed = OfSnapshots & Pick<ScanRequest, 'after'>;
 
 const NOTHING: NameLevel = { objects: [], groups: [], done: true };
 
@@ -179,8 +187,23 @@ export class SnapshotReader extends FileReader {
     );
   }
 
-  protected override listShown(request: ScanRequest): Promise<FilePage> {
-    return this.#listIn(() => this.#shownAt(request.root), request);
+  /**
+   * The current snapshots that the ordinary paths at and below this one show, as reads get them now. One with later
+   * writes is left out, because its own path lacks these.
+   */
+  async shownSnapshots(path: string): Promise<{ root: string; id: string }[]> {
+    const { currency, writes } = this.#parts;
+    await currency.serve(() => Promise.resolve(), this.#knowsSteps);
+    const sets = this.#shownAt(path);
+    const own = sets.at(path);
+    return (own ? [own] : [...sets.named(catalogRange(path).prefix)])
+      .filter((set) => !writes.hasAny(currentOf(set), set.root))
+      .map(({ root, current }) => ({ root, id: current }));
+  }
+
+  protected override listShown(request: FilesRequest): Promise<FilePage> {
+    const list = (asked: FilesRequest) => this.#listIn(() => this.#shownAt(asked.root), asked);
+    return listChosen(request, list) ?? list(request);
   }
 
   #shownAt(path: string): SnapshotSets {
@@ -191,11 +214,12 @@ export class SnapshotReader extends FileReader {
     return this.#shownAt(path).at(path);
   }
 
-  #listIn(sets: () => SnapshotSets, request: ScanRequest): Promise<FilePage> {
+  #listIn(sets: () => SnapshotSets, request: FilesRequest): Promise<FilePage> {
+    const { snapshots: _, continues: _id, ...plain } = request;
     const { root } = request;
     return this.#read(root, {
       isPlain: () => !sets().isAround(root),
-      plain: () => super.listShown(request),
+      plain: () => super.listShown(plain),
       withSnapshots: () => this.#list(sets(), request),
     });
   }
@@ -203,6 +227,8 @@ export class SnapshotReader extends FileReader {
   override browse(request: LevelRequest): Promise<NameLevel | string> {
     const { prefix } = request;
     const directory = prefix.slice(0, prefix.lastIndexOf('/'));
+    const chosen = browseChosen(request, directory, (own) => this.browse(own));
+    if (chosen) return chosen;
     return this.#read(directory, {
       isPlain: () =>
         !this.#shownAt(directory).named(prefix).next().value && this.#idsFor(request).length === 0,
@@ -333,25 +359,40 @@ export class SnapshotReader extends FileReader {
     };
   }
 
+  /** The snapshot that a listing shows of the set. @throws snapshot_lost */
+  #listedOf(set: PublishedSet, { snapshots, continues, after = '' }: Listed): SnapshotRecord {
+    const { root } = set;
+    const chosen = snapshotPlaceOf(chosenPath(snapshots, root));
+    if (chosen) return this.#snapshotAt(chosen);
+    if (continues === undefined || rootOfId(continues, after) !== root) return currentOf(set);
+    const continued = resolveSnapshot(set, continues)?.snapshot;
+    if (continued) return continued;
+    if (this.#parts.currency.isCutOff) throw cutOffError();
+    const message = `the listing has begun in snapshot ${continues} of ${root}, which was removed since: list again from the start`;
+    throw new RingloadError('snapshot_lost', message);
+  }
+
   /** The files that the root of the set shows at and below a path. */
   async #liveRun(
     set: PublishedSet,
     asked: LevelScan,
     written: WrittenListing,
+    listed: Listed,
   ): Promise<Run<FileRecord>> {
-    const snapshot = currentOf(set);
+    const snapshot = this.#listedOf(set, listed);
     const request = isAtOrBelow(set.root, asked.root) ? asked : { ...asked, root: set.root };
     return written.over(snapshot, (scan) => this.#listNames(snapshot, scan), request);
   }
 
-  async #list(sets: SnapshotSets, request: ScanRequest): Promise<FilePage> {
+  async #list(sets: SnapshotSets, request: FilesRequest): Promise<FilePage> {
     const { root, limit } = request;
     const place = snapshotPlaceOf(root);
     let unanswered: FilePage['unanswered'];
     const cached = this.#written.listing({ isLoadedOnly: true });
     const { items, end } = await filledRun(async (after) => {
       if (place) return this.#ownRun(place, { root, after, limit });
-      const runOf = (set: PublishedSet) => this.#liveRun(set, { root, after, limit }, cached);
+      const runOf = (set: PublishedSet) =>
+        this.#liveRun(set, { root, after, limit }, cached, request);
       const own = sets.at(root);
       if (own) return mergeRuns([await runOf(own)], limit);
       const prefix = root.endsWith('://') ? root : `${root}/`;
@@ -388,15 +429,19 @@ export class SnapshotReader extends FileReader {
       caveats = { ...caveats, ...caveatsOf(page) };
       const asked = next;
       const runs = await runsOfSets(sets, asked, (set) =>
-        levelRunOf((scan) => this.#liveRun(set, scan, written), asked),
+        levelRunOf((scan) => this.#liveRun(set, scan, written, request), asked),
       );
       const ids = { items: this.#idsFor(next) };
       const run = mergeRuns([storeRunOf(page, sets), ...runs, ids], limit);
       const onTop = own && request.delimiter === '' ? written.metAt(directory) : [];
+      const last = run.end === undefined ? undefined : sets.at(run.end);
+      // The group of a root shows none of its files.
+      const isInside = last && run.end !== `${last.root}/`;
       if (run.items.length > 0 || run.end === undefined)
         return {
           ...levelOf(run),
           ...(gaps.length > 0 && { gaps }),
+          ...(isInside && { endsIn: this.#listedOf(last, request).id }),
           ...(own && { walkRoot: own.root }),
           ...(onTop.length > 0 && { written: onTop }),
           ...caveats,

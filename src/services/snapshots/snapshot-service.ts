@@ -25,6 +25,7 @@ import { catchUp, type CatchUpOptions } from '../catch-up.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import { NO_CLIENT, type Attempt } from '../../write/once/attempt.ts';
 import type { LaterWrites } from '../../read/snapshots/later-writes.ts';
+import type { SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
 import { liveRollbackWarning, stayingWritesOf, type StayingWrites } from './staying-writes.ts';
 import type { Risks } from '../../repair/snapshots/risks.ts';
 import { expiryWarnings, type Expiry } from '../../load/job/snapshots/snapshot-warnings.ts';
@@ -41,6 +42,7 @@ export interface SnapshotServiceOptions
   extends CatchUpOptions, Pick<ClusterParts, 'proposer' | 'state'> {
   readonly risks: Pick<Risks, 'count'>;
   readonly laterWrites: Pick<LaterWrites, 'list'>;
+  readonly files: Pick<SnapshotReader, 'shownSnapshots'>;
   readonly rules: KnowsLive;
   readonly ring: Pick<RingView, 'readPlacement'>;
   readonly ranges: RingRanges;
@@ -93,6 +95,11 @@ export class SnapshotService {
     if (page && path === undefined) return { ...this.#page(page), stale };
     const snapshots = this.known(path).filter(({ root }) => isAtOrBelow(root, path ?? root));
     return { snapshots, stale, ...(stale && this.#options.isGuest && { guest: true }) };
+  }
+
+  /** The snapshots that reads at and below the path get now. Like a read, it needs no leader. */
+  shown(path: string): ReturnType<SnapshotReader['shownSnapshots']> {
+    return this.#options.files.shownSnapshots(path);
   }
 
   /** The snapshots at, above and below the path, as this peer knows them. @param path default: all */

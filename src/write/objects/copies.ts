@@ -9,6 +9,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
+import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
 import { shell } from '../../base/text/shell.ts';
 import { linkResolver, LinkRights } from '../../read/rights/link-rights.ts';
 import type { Principal } from '../../read/rights/principal.ts';
@@ -60,7 +61,7 @@ export async function findSource(
 ): Promise<UfsObject> {
   requirePath(principal, path);
   const find = (at: string) => findObject(parts, at, principal, signal);
-  const shownAt = await parts.snapshotPathOfCopy?.(path);
+  const shownAt = await parts.snapshotPathOfCopy?.(chosenPath(principal.snapshots, path));
   const found = await find(shownAt ?? path);
   if (shownAt === path) return found;
   if (shownAt !== undefined) {

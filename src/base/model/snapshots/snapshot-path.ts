@@ -40,6 +40,17 @@ export function partsOfId(id: string): { readonly number: number; readonly digit
   return { number: Number(number), digits: rest.slice(0, 4) };
 }
 
+/** The root, at or above an ordinary path, whose snapshot has this id. Undefined: there is none. */
+export function rootOfId(id: string, path: string): string | undefined {
+  if (snapshotPlaceOf(path)) return undefined;
+  const { number, digits } = partsOfId(id);
+  for (let end = path.length; end > 0; end = path.lastIndexOf('/', end - 1)) {
+    const root = path.slice(0, end);
+    if (snapshotIdFrom(root, number, digits) === id) return root;
+  }
+  return undefined;
+}
+
 export function snapshotPathOf(root: string, id: string): string {
   return root + SNAPSHOT_DIRECTORY + id;
 }

@@ -17,7 +17,9 @@ import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { checkFilePath, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { DEFAULT_REVISION } from '../../../stores/hub/kind.ts';
 import type { HubFile } from '../../../stores/repository-index.ts';
-import type { SignedGrants } from '../../rest/access/grants.ts';
+import { jobTokenOf } from '../../../auth/job-credentials.ts';
+import { presentedIn } from '../../rest/access/presented.ts';
+import type { SignedGrant, SignedGrants } from '../../rest/access/grants.ts';
 import { tokenOf } from '../../../auth/access-list.ts';
 import { senderOf } from '../../rest/doors/send.ts';
 import type { Route, RouteContext } from '../../rest/route.ts';
@@ -56,13 +58,19 @@ export function xetRoutes(repositories: HubRepositories, grants: SignedGrants): 
       ...hubRoute(`GET ${api}/xet/:revision/${route}/:id`, repositories, async (request) =>
         reconstruct(await opened(request), grants, version),
       ),
-      granteeOf: (ctx) =>
-        grants.granteeOf(credentialOf(ctx), repositoryScope(ctx.params), 'unauthenticated'),
+      grant: {
+        textIn: (ctx) => tokenOf(ctx.get('Authorization')) ?? '',
+        granteeOf: (text, { params }) =>
+          grants.granteeOf(text, repositoryScope(params), 'unauthenticated'),
+      },
     })),
     {
       ...hubRoute(`GET ${api}/xet/:revision/xorbs/:id/:range`, repositories, sendXorb),
-      granteeOf: ({ params: { id = '', range = '' }, state }) =>
-        grants.granteeOf(state.query.get('grant') ?? '', xorbScope(id, range), 'forbidden'),
+      grant: {
+        textIn: ({ state }) => state.query.get('grant') ?? '',
+        granteeOf: (text, { params: { id = '', range = '' } }) =>
+          grants.granteeOf(text, xorbScope(id, range), 'forbidden'),
+      },
     },
   ]);
 }
@@ -100,7 +108,7 @@ export function xetFields(asked: Asked, name: string, found: FileRecord): Field[
 function grantReading(asked: Asked, grants: SignedGrants): object {
   const { ctx } = asked;
   const scope = repositoryScope({ ...ctx.params, revision: lastingRevisionOf(asked) });
-  const { text: accessToken, expiresS: exp } = grants.issuerFor(credentialOf(ctx))(scope);
+  const { text: accessToken, expiresS: exp } = issuerOf(asked, grants)(scope);
   const casUrl = addressOf(asked, 'xet');
   ctx.set(...PRIVATE);
   ctx.set('X-Xet-Cas-Url', casUrl);
@@ -123,7 +131,7 @@ async function reconstruct(asked: Asked, grants: SignedGrants, version: 1 | 2): 
     const message = `range ${quoted(header)} lies outside a file of ${file.size} bytes`;
     throw new RingloadError('range_not_satisfiable', message);
   }
-  const issue = grants.issuerFor(credentialOf(ctx));
+  const issue = issuerOf(asked, grants);
   const base = `${addressOf(asked, 'xet')}/xorbs/${id}`;
   // With the path, the request for a xorb need not list the directory.
   const path = encodeURIComponent(lastingPathOf(repository, file.path));
@@ -225,8 +233,15 @@ function addressOf(asked: Asked, route: 'xet' | 'xet-read-token'): string {
   return `${originOf(ctx)}/hf/api/${name.kind}/${name.id}/${route}/${revision}`;
 }
 
-function credentialOf(ctx: RouteContext): string {
-  return tokenOf(ctx.get('Authorization')) ?? '';
+/** The further steps of a download have only the grant, so it carries the caller's snapshots. */
+function issuerOf({ ctx, reader }: Asked, grants: SignedGrants): (scope: string) => SignedGrant {
+  const issue = grants.issuerFor(presentedIn(ctx).token ?? '');
+  const { snapshots } = reader.caller;
+  if (snapshots === undefined) return issue;
+  return (scope) => {
+    const grant = issue(scope);
+    return { ...grant, text: jobTokenOf({ own: grant.text, snapshots }) };
+  };
 }
 
 function repositoryScope({ kind, org, name, revision }: RouteContext['params']): string {

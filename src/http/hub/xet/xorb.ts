@@ -46,7 +46,7 @@ export async function* xorbBlocks(
   { principal, path, found, range }: XorbOrder,
   engine: InnerEngine,
 ): AsyncGenerator<Uint8Array> {
-  const { chunks: pieces } = await readInner(engine, principal, { path, range }, found);
+  const { chunks: pieces } = await readInner(engine, principal, { path, range }, { given: found });
   const packer = new BlockPacker();
   let doneBytes = 0;
   for await (const piece of pieces) {

@@ -4,7 +4,7 @@
  * It changes only jobs on whose paths it has the role `load`. An alias names the newest job that the caller sees, so nobody can take over the alias of another.
  */
 import {
-  ANYONE,
+  isAnyone,
   asLoader,
   requireLoad,
   roleAt,
@@ -264,7 +264,7 @@ export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
   for (const path of roots) await use.links.require({ path });
   // An index file may list any path of the caller.
   const limit = await use.links.limit(spec.index ? undefined : roots);
-  const isOwned = use.caller !== ANYONE || spec.snapshot;
+  const isOwned = !isAnyone(use.caller) || spec.snapshot;
   return {
     ...spec,
     ...limit,

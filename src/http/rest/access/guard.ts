@@ -1,16 +1,24 @@
 /** Finds out who sent a request, and refuses it if the caller's role is too small for the route. */
 import { isDeepStrictEqual } from 'node:util';
-import { includesRole, NOBODY, type Principal, type Role } from '../../../read/rights/principal.ts';
+import {
+  includesRole,
+  NOBODY,
+  type Principal,
+  type Role,
+  withSnapshots,
+} from '../../../read/rights/principal.ts';
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
-import { type GrantSigner, tokenOf } from '../../../auth/access-list.ts';
+import type { GrantSigner } from '../../../auth/access-list.ts';
+import { splitJobToken } from '../../../auth/job-credentials.ts';
 import { ONLY_OWN_USER, type Tokenless, tokenlessPrincipal } from '../../../auth/tokenless.ts';
 import { isOfOwnUser } from '../../../base/net/own-user.ts';
 import { asksForProgress } from '../../alluxio/load-request.ts';
 import type { HttpContext, HttpDeps, HttpMiddleware } from '../context.ts';
-import type { Route } from '../route.ts';
+import type { Route, RouteContext } from '../route.ts';
 import { CallerJobs } from './caller-jobs.ts';
 import { isUnsignedGrant } from './grants.ts';
+import { presentedIn } from './presented.ts';
 import type { HttpServices } from '../services.ts';
 
 /** Who may use a port. It may change at any time. */
@@ -56,19 +64,27 @@ export function admission(services: HttpServices, { requestLimits, clock }: Http
 /** Admits the owner of the request's token, or a caller that needs none. It refuses nothing: some routes are open to everybody. */
 export function findCaller(callers: Callers, admit: Admit): HttpMiddleware {
   return async (ctx, next) => {
+    const { isTokenless, token, snapshots } = presentedIn(ctx);
     const find = (): Principal | undefined => {
-      const header = callers.wantsTokens ? ctx.get('Authorization') : '';
-      const token = tokenOf(header);
-      if (header === '' || isUnsignedGrant(token))
+      if (!callers.wantsTokens || isTokenless || isUnsignedGrant(token))
         return tokenlessPrincipal(callers.tokenless, isOfOwnUser(ctx.req.socket));
       return token === undefined ? undefined : callers.find(token);
     };
     const caller = find();
-    admit(ctx, caller);
+    admit(ctx, caller && withSnapshots(caller, snapshots));
     ctx.state.hasOtherPaths = () =>
       !isDeepStrictEqual((find() ?? NOBODY).paths, (caller ?? NOBODY).paths);
     await next();
   };
+}
+
+/** For a route that takes grants. That of a job has the form of its token, and so its snapshots. */
+export function admitGrantee(ctx: RouteContext, { grant }: Route, admit: Admit): void {
+  if (!grant) return;
+  const text = grant.textIn(ctx);
+  const job = splitJobToken(text);
+  const caller = ctx.state.caller ?? grant.granteeOf(job?.own ?? text, ctx);
+  admit(ctx, caller && withSnapshots(caller, job?.snapshots ?? ''));
 }
 
 /** @throws as {@link requireCaller} */
@@ -88,7 +104,7 @@ export function requireCaller(ctx: HttpContext, { wantsTokens }: Callers, role: 
 export function requireRole(ctx: HttpContext, role: Role): void {
   const { caller } = ctx.state;
   if (caller === undefined) {
-    const isMissing = ctx.get('Authorization') === '';
+    const isMissing = presentedIn(ctx).isTokenless;
     ctx.set('WWW-Authenticate', isMissing ? CHALLENGE : `${CHALLENGE}, error="invalid_token"`);
     const message = isMissing
       ? 'this cluster wants a token: send Authorization: Bearer …, or set RINGLOAD_TOKEN'

@@ -5,7 +5,7 @@ import {
   requireLoad,
   requireUse,
   type Principal,
-  ANYONE,
+  isAnyone,
   partsOf,
   type Role,
 } from '../../../read/rights/principal.ts';
@@ -30,7 +30,7 @@ export function requireAdmin({ caller }: Pick<Use, 'caller'>, what: string): voi
 
 /** The name under which pins and frees of the caller are recorded. Undefined for an admin without a token. */
 export function ownerOf({ caller }: Use): string | undefined {
-  return caller === ANYONE ? undefined : caller.name;
+  return isAnyone(caller) ? undefined : caller.name;
 }
 
 /**
@@ -77,7 +77,7 @@ export function requirePart(caller: Principal, path: string): void {
  * @throws forbidden if the caller has no token, and is on another host
  */
 export function requireAdminOrHost(caller: Principal | undefined, ends: Ends): void {
-  if (caller !== ANYONE || isWithinHost(ends)) return;
+  if (!caller || !isAnyone(caller) || isWithinHost(ends)) return;
   const message = `without a token, this peer takes this request only from its own host, not from ${ends.remoteAddress ?? ''}: run the command there, or set up a token with the role admin`;
   throw new RingloadError('forbidden', message);
 }

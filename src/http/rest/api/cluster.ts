@@ -157,10 +157,17 @@ export const CLUSTER_ROUTES = [
     right: { role: 'read', paths: 'none' },
     summary:
       'Show the principal of the caller, with its roles, paths and limits. Works without a quorum',
+    input: { key: z.string().optional().describe('the id of a key pair') },
     output: { 200: json(schemas.caller, 'the caller') },
-    run: (_, { caller }) => {
+    run: ({ key }, { caller, deps }) => {
+      const hasKey = key === undefined ? key : deps.services.hasKey?.(key) === true;
       const { name, role, paths, loadPaths, limits } = caller;
-      return { name, hasToken: isPrincipal(name), role, ...present({ paths, loadPaths, limits }) };
+      return {
+        name,
+        hasToken: isPrincipal(name),
+        role,
+        ...present({ hasKey, paths, loadPaths, limits }),
+      };
     },
   }),
 

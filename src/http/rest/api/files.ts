@@ -7,7 +7,7 @@ import { checkFilePath, jobPathOf } from '../../../load/job/spec/canonical-path.
 import { parseBatchRequest, batchRequest } from '../../../contract/batch-request.ts';
 import { FRAMES, TAR } from '../../../contract/batch-formats.ts';
 import { minimalStat, prefersMinimal } from '../doors/content.ts';
-import { LIST_LIMIT_MAX } from '../doors/listings.ts';
+import { checkCursor, LIST_LIMIT_MAX, pageFor } from '../doors/listings.ts';
 import { leaveToThread, serveBatch } from '../doors/send.ts';
 import { LINES_TYPE, streamLines } from '../reply.ts';
 import { boolean, json, raw, route, whole, type Route } from '../route.ts';
@@ -23,7 +23,10 @@ const path = z
   .transform((text) => checkFilePath(text))
   .describe('a URI such as s3://bucket/key, encoded once');
 const directory = z.string().transform((text) => checkFilePath(jobPathOf(text)));
-const after = z.string().default('').describe('`next` of the previous page');
+const after = z
+  .string()
+  .default('')
+  .describe('`next` of the previous page. The pages of one listing show one snapshot');
 const limit = whole(`must be between 1 and ${LIST_LIMIT_MAX}`, 1, LIST_LIMIT_MAX)
   .default(LIST_LIMIT_MAX)
   .describe(`1 to ${LIST_LIMIT_MAX}, default ${LIST_LIMIT_MAX}`);
@@ -126,7 +129,7 @@ export const FILE_ROUTES = [
         root,
         limit,
         ...(check && { check }),
-        ...(after !== '' && { after: checkFilePath(after) }),
+        ...(after !== '' && { after: checkCursor(after) }),
       }),
   }),
 
@@ -157,7 +160,7 @@ export const FILE_ROUTES = [
         ...(after !== '' && { after }),
       };
       return deps.requestLimits.directories.run(
-        () => services.files.children(request),
+        async () => pageFor(ctx.get('user-agent'), await services.files.children(request)),
         ctx.state.caller?.name,
       );
     },

@@ -19,6 +19,7 @@ import { JOB_ROUTES } from './jobs.ts';
 import { LOCK_ROUTES } from './snapshots/lock-files.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
+import { SHOWN_ROUTES } from './snapshots/shown-snapshots.ts';
 import { DIFF_ROUTES } from './snapshots/snapshot-diff.ts';
 import { NAMED_JOB_ROUTES } from './snapshots/named-jobs.ts';
 import { SNAPSHOT_ROUTES } from './snapshots/snapshots.ts';
@@ -35,6 +36,7 @@ export const API_ROUTES = [
   ...SETUP_ROUTES,
   ...SNAPSHOT_ROUTES,
   ...NAMED_JOB_ROUTES,
+  ...SHOWN_ROUTES,
   ...DIFF_ROUTES,
   ...LOCK_ROUTES,
   ...FILE_ROUTES,

@@ -5,7 +5,8 @@ import { Gatherer, type GatheredRange } from '../../../read/engine/gatherer.ts';
 import type { BatchRequest } from '../../../contract/batch-request.ts';
 import { FRAMES, TAR, type EntryFormat } from '../../../contract/batch-formats.ts';
 import { BlockPacker } from './blocks.ts';
-import { readInner, type InnerEngine } from './inner-read.ts';
+import { BatchSnapshots } from './batch-snapshots.ts';
+import type { InnerEngine } from './inner-read.ts';
 
 export const FORMATS = { tar: TAR, frames: FRAMES } as const;
 
@@ -24,7 +25,7 @@ export function batchBlocks(
 ): AsyncGenerator<Uint8Array> {
   const wanted = items.map(({ wanted }) => ('code' in wanted ? fromWireError(wanted) : wanted));
   const names = items.map(({ name }) => name);
-  const results = gatherer.gather(wanted, (range) => readInner(engine, principal, range));
+  const results = gatherer.gather(wanted, new BatchSnapshots(engine, principal).read);
   return packEntries(names, results, FORMATS[format], principal, engine.recycle);
 }
 

@@ -7,6 +7,7 @@ import {
   parseOpened,
   type OpenedVersion,
 } from '../../../base/http/opened-version.ts';
+import { chosenPath } from '../../../base/model/snapshots/chosen-snapshots.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { DescribedFile, FileRecord } from '../../../cache/file-catalog.ts';
 import type {
@@ -78,7 +79,7 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     this.#named = named;
     this.#asker = asker;
     this.#requestId = requestIdOf(headers.get('x-request-id'));
-    this.path = named.path;
+    this.path = chosenPath(asker.principal.snapshots, named.path);
     this.principal = asker.principal;
     this.range = named.window ? named.window.range : parseRange(headers.get('range'));
     this.#isStat = named.route === '/v1/files' && !this.range;
@@ -116,7 +117,7 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     const { hub } = this.#named;
     if (hub && hub.version !== record.version) throw new Error('another commit');
     if (!this.#isStat) return this.#content(record);
-    return this.#sent(statResponse(record, prefersMinimal(this.#asker.headers)));
+    return this.#sent(statResponse(this.#asNamed(record), prefersMinimal(this.#asker.headers)));
   }
 
   async respondFound(given: MarkedFile, store: StoreFacts): Promise<FileResponse> {
@@ -126,7 +127,8 @@ export class RestFileRequest implements FileRequest, FoundResponder {
     this.#sizeBytes = found.sizeBytes;
     if (!this.#isStat) return this.#content(found);
     const isMinimal = prefersMinimal(this.#asker.headers);
-    return this.#sent(jsonResponse(isMinimal ? minimalStat(found, found.source) : found));
+    const stat = this.#asNamed(found);
+    return this.#sent(jsonResponse(isMinimal ? minimalStat(stat, stat.source) : stat));
   }
 
   refuse(thrown: unknown): FileResponse {
@@ -148,6 +150,12 @@ export class RestFileRequest implements FileRequest, FoundResponder {
 
   onDone(): void {
     if (this.#status !== undefined) this.#asker.onDone(this.#status);
+  }
+
+  /** A record of a chosen snapshot has the path in that snapshot. */
+  #asNamed<Found extends FileRecord>(record: Found): Found {
+    const { path } = this.#named;
+    return path === this.path ? record : { ...record, path };
   }
 
   #content(record: FileRecord): FileResponse {

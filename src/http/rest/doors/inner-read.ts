@@ -7,6 +7,7 @@ import {
   toWireError,
   type WireError,
 } from '../../../base/errors.ts';
+import { chosenPath } from '../../../base/model/snapshots/chosen-snapshots.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { rangeOf, type FileRequest, type FileResponse } from '../../../read/engine/door.ts';
 import type { GatheredRange, WantedRange } from '../../../read/engine/gatherer.ts';
@@ -22,19 +23,20 @@ export interface InnerEngine {
 
 /**
  * @param given the version that a route has found; no other is read
- * @throws ufs_changed if that version is gone, and any error of a read
+ * @param admits whether the record may be read
+ * @throws ufs_changed if that version is gone or the record is not admitted, and any error of a read
  */
 export async function readInner(
   { request, readOf }: InnerEngine,
   principal: Principal,
   { path, range: part }: WantedRange,
-  given?: MarkedFile,
+  { given, admits }: { given?: MarkedFile; admits?: (record: FileRecord) => boolean } = {},
 ): Promise<GatheredRange> {
   const last = part?.length === undefined ? {} : { last: part.offset + part.length - 1 };
   const range = part && ({ kind: 'from', first: part.offset, ...last } as const);
   // The first header field of an inner response has its facts, or its error.
   const respond = (record: FileRecord): FileResponse => {
-    if (given && given.version !== record.version) {
+    if ((given && given.version !== record.version) || admits?.(record) === false) {
       throw new RingloadError('ufs_changed', `${path} has changed while it was read`);
     }
     const range = rangeOf(record, part);
@@ -50,7 +52,7 @@ export async function readInner(
   const isBareRange = part !== undefined && !given;
   const { status, headers, chunks } = await request(() =>
     readOf({
-      path,
+      path: chosenPath(principal.snapshots, path),
       principal,
       range,
       isBareRange,

@@ -1,6 +1,12 @@
 /** The listings of the REST port in a serving thread. A request that is not valid is left to its route. */
 import type { Principal } from '../../../read/rights/principal.ts';
 import type { Field } from '../../../base/http/header-map.ts';
+import { releaseOfAgent } from '../../../base/http/client-version.ts';
+import {
+  cursorIn,
+  followingCurrent,
+  splitCursor,
+} from '../../../base/model/snapshots/snapshot-cursor.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { OVERLOADED } from '../../../base/limits/work-limit.ts';
 import type { FileResponse } from '../../../read/engine/door.ts';
@@ -14,11 +20,19 @@ import { JSON_TYPE } from '../reply.ts';
 
 export const LIST_LIMIT_MAX = 1_000;
 
+/** A FUSE mount of 0.9.0 keeps each page as news of the current snapshot, so its cursors name none. */
+export function pageFor<Page extends { readonly next?: string }>(
+  userAgent: string,
+  page: Page,
+): Page {
+  return releaseOfAgent(userAgent)?.startsWith('0.9.') ? followingCurrent(page) : page;
+}
+
 /** Undefined: the target is no listing in its plainest form. @throws invalid_argument */
-export function listingOf({
-  path: route,
-  query,
-}: RequestTarget): ((names: PermittedNames) => Promise<object>) | undefined {
+export function listingOf(
+  { path: route, query }: RequestTarget,
+  userAgent: string,
+): ((names: PermittedNames) => Promise<object>) | undefined {
   if (route !== '/v1/files/list' && route !== '/v1/files/children') return undefined;
   const limitText = query.get('limit') ?? String(LIST_LIMIT_MAX);
   const limit = /^[1-9]\d*$/.test(limitText) ? Number(limitText) : Infinity;
@@ -28,8 +42,8 @@ export function listingOf({
     const root = checkFilePath(
       jobPathOf(query.allowOnly('root', 'after', 'limit').require('root')),
     );
-    const request = { root, limit, after: after && checkFilePath(after) };
-    return (names) => names.list(request);
+    const request = { root, limit, after: after && checkCursor(after) };
+    return async (names) => pageFor(userAgent, await names.list(request));
   }
   query.allowOnly('path', 'after', 'limit', 'recursive', 'loaded');
   const path = checkFilePath(jobPathOf(query.require('path')));
@@ -39,7 +53,14 @@ export function listingOf({
   if (loaded !== undefined && loaded !== 'true') return undefined;
   const isLoadedOnly = loaded === 'true';
   const isRecursive = isLoadedOnly || recursive === 'true';
-  return (names) => names.children({ path, limit, after, isRecursive, isLoadedOnly });
+  return async (names) =>
+    pageFor(userAgent, await names.children({ path, limit, after, isRecursive, isLoadedOnly }));
+}
+
+/** @throws invalid_argument */
+export function checkCursor(cursor: string): string {
+  const { after = '', continues } = splitCursor(cursor);
+  return cursorIn(continues, checkFilePath(after));
 }
 
 export function jsonResponse(value: object, status = 200, type = JSON_TYPE): FileResponse {

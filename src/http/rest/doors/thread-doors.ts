@@ -3,9 +3,9 @@
  * their metadata and listings, batches, the files of the hub's protocol, and Alluxio's pages. A request
  * that is not valid, or has no valid token, goes to the routes.
  */
-import { hashOf, tokenOf } from '../../../auth/access-list.ts';
+import { hashOf } from '../../../auth/access-list.ts';
 import { type Tokenless, tokenlessPrincipal } from '../../../auth/tokenless.ts';
-import { mayUse, type Principal } from '../../../read/rights/principal.ts';
+import { mayUse, type Principal, withSnapshots } from '../../../read/rights/principal.ts';
 import { BoundedMap } from '../../../base/collections/bounded-map.ts';
 import { HeaderMap } from '../../../base/http/header-map.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -24,6 +24,7 @@ import { refuseForeignPage, refuseOtherCluster, NOSNIFF, requestIdOf } from '../
 import { parseTarget, type RequestTarget } from '../query.ts';
 import { parseJsonObject } from '../../../contract/strict-json.ts';
 import { parseBatchRequest } from '../../../contract/batch-request.ts';
+import { presentedIn } from '../access/presented.ts';
 import { FORMATS, type BatchOrder } from './batch.ts';
 import { RestFileRequest, type Named } from './file-request.ts';
 import { jsonResponse, listingOf, problemResponse } from './listings.ts';
@@ -100,7 +101,7 @@ export class ThreadDoors {
     const { queryMaxBytes } = this.#settings;
     const isHead = head.method === 'HEAD';
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = this.principalOf(headers.get('authorization'), client.isOwnUser);
+    const principal = this.principalOf(headers, client.isOwnUser);
     if (!principal) return undefined;
     this.#refuseStray(headers, client);
     const isWorker = client.port === 'worker';
@@ -139,9 +140,9 @@ export class ThreadDoors {
     if (head.method !== 'GET' || client.port === 'worker') return undefined;
     const sinceMs = this.#nowMs();
     const target = parseTarget(head.target, this.#settings.queryMaxBytes);
-    const listing = listingOf(target);
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = listing && this.principalOf(headers.get('authorization'), client.isOwnUser);
+    const listing = listingOf(target, headers.get('user-agent'));
+    const principal = listing && this.principalOf(headers, client.isOwnUser);
     if (!principal) return undefined;
     this.#refuseStray(headers, client);
     const requestId = requestIdOf(headers.get('x-request-id'));
@@ -174,7 +175,7 @@ export class ThreadDoors {
     const sinceMs = this.#nowMs();
     const { path: route, query } = parseTarget(target, this.#settings.queryMaxBytes);
     const headers = HeaderMap.ofFlat(fields);
-    const principal = this.principalOf(headers.get('authorization'), client.isOwnUser);
+    const principal = this.principalOf(headers, client.isOwnUser);
     if (!principal) return undefined;
     this.#refuseStray(headers, client);
     const id = requestIdOf(headers.get('x-request-id'));
@@ -200,7 +201,7 @@ export class ThreadDoors {
     if (method !== 'POST' || target !== BATCH_ROUTE || client.port === 'worker') return undefined;
     const sinceMs = this.#nowMs();
     const headers = HeaderMap.ofFlat(head.headers);
-    const principal = this.principalOf(headers.get('authorization'), client.isOwnUser);
+    const principal = this.principalOf(headers, client.isOwnUser);
     const bodyBytes = Number(headers.find('content-length'));
     const isPlain =
       bodyBytes <= Math.min(BATCH_BODY_MAX_BYTES, this.#settings.bodyMaxBytes) &&
@@ -243,11 +244,15 @@ export class ThreadDoors {
     return counted;
   }
 
-  principalOf(authorization: string, isOwnUser?: boolean): Principal | undefined {
-    if (!this.principals || authorization === '')
-      return tokenlessPrincipal(this.#settings.tokenless, isOwnUser);
-    const token = tokenOf(authorization);
-    return token === undefined ? undefined : this.principals.get(hashOf(token));
+  principalOf(headers: HeaderMap, isOwnUser?: boolean): Principal | undefined {
+    const { isTokenless, token, snapshots } = presentedIn(headers);
+    const principal =
+      !this.principals || isTokenless
+        ? tokenlessPrincipal(this.#settings.tokenless, isOwnUser)
+        : token === undefined
+          ? undefined
+          : this.principals.get(hashOf(token));
+    return principal && withSnapshots(principal, snapshots);
   }
 
   /**
@@ -255,6 +260,8 @@ export class ThreadDoors {
    * that has the same file. Clients take the commit from HEAD, which always goes to the route.
    */
   #hubFile({ path }: RequestTarget, principal: Principal): Named | undefined {
+    // The advice is about the current snapshot.
+    if (principal.snapshots !== undefined) return undefined;
     const [, prefix = '', encoded = ''] = RESOLVE.exec(path) ?? [];
     const repository = this.#repositories.get(prefix);
     if (!repository || !mayUse(principal, repository.root)) return undefined;

@@ -192,6 +192,7 @@ export function openLoadServices(context: Context): LoadServices {
     isGuest: wiring.cluster.guests.follower !== undefined,
     steps: order.steps,
     laterWrites: order.laterWrites,
+    files: reads.files,
     ring: wiring.cluster.ring,
     ranges: ringRangesOf({ calls, state }),
     clock,

@@ -71,6 +71,8 @@ export class Lister {
     needsStore = false,
     isLoadedOnly = false,
     by,
+    snapshots: _,
+    continues: _id,
     ...request
   }: LevelRequest): Promise<NameLevel | string> {
     const { stores, reach, names, inThread, rules, loaded, differences, states } = this.#options;

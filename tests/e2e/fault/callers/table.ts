@@ -110,6 +110,7 @@ export const ROUTES: Readonly<Record<Need, readonly string[]>> = {
     'GET /v1/jobs/:id',
     'GET /v1/schedules',
     'GET /v1/snapshots',
+    'GET /v1/snapshots/shown',
     'POST /v1/snapshots/hold',
     'POST /v1/snapshots/release',
     'GET /v1/snapshots/jobs',

@@ -28,6 +28,7 @@ export const FAKE_SETUP: HttpServices['setup'] = {
 export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   list: () => Promise.resolve({ snapshots: [], stale: false }),
   known: () => [],
+  shown: () => Promise.resolve([]),
   named: () => undefined,
   async *compared() {},
   expiryWarning: () => undefined,

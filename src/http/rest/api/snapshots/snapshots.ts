@@ -6,6 +6,7 @@
  */
 import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../../../base/errors.ts';
+import { chosenPath } from '../../../../base/model/snapshots/chosen-snapshots.ts';
 import { snapshotPlaceOf } from '../../../../base/model/snapshots/snapshot-path.ts';
 import { shell } from '../../../../base/text/shell.ts';
 import { quoted } from '../../../../load/job/spec/canonical-path.ts';
@@ -57,7 +58,8 @@ export const SNAPSHOT_ROUTES = [
     },
     output: { 200: json(schemas.snapshotList, 'snapshots, oldest first') },
     run: async ({ path, check, frees, ...choice }, call): Promise<SnapshotList> => {
-      const listed = await list(call, path, check, choice);
+      const id = choice.id && path ? meant(call, path, choice.id) : choice.id;
+      const listed = await list(call, path, check, { ...choice, id });
       if (!frees) return listed;
       return { ...listed, snapshots: await call.services.usage.withFrees(listed.snapshots) };
     },
@@ -185,7 +187,7 @@ export const SNAPSHOT_ROUTES = [
       const holder = { name, by: call.caller.name, leaseMs };
       if (job) return holdForJob(call, all, { path, id, job }, holder);
       const held = await call.attempt.once(() => {
-        const { tags: _, ...snapshot } = named(call, all, path, id).snapshot;
+        const { tags: _, ...snapshot } = named(call, all, path, meant(call, path, id)).snapshot;
         // A snapshot may have thousands of holders and tags, which each renewal would write to the log.
         return call.attempt.responding({ ...snapshot, holders: [] }, (attempt) =>
           call.services.snapshots.hold(snapshot, holder, attempt),
@@ -217,7 +219,7 @@ export const SNAPSHOT_ROUTES = [
       const own = { name, by, ...(start !== undefined && present({ start, hasFailed })) };
       let absentCount = 0;
       const released = await call.attempt.once(async () => {
-        const { snapshot } = named(call, await confirmed(call, path), path, id);
+        const { snapshot } = named(call, await confirmed(call, path), path, meant(call, path, id));
         const isHeld = snapshot.holders.some((each) => each.name === name && each.by === by);
         if (start !== undefined)
           absentCount = call.services.snapshots.absentHosts(snapshot.root, own, start).length;
@@ -349,7 +351,13 @@ async function untag(call: Call, root: string, name: string): Promise<string> {
 /** For a request that only reads, so it needs no leader. @throws not_found */
 export async function snapshotAt(call: Call, path: string, name: string): Promise<SnapshotStatus> {
   refuseVersioned(path);
-  return named(call, (await list(call, path)).snapshots, path, name).snapshot;
+  return named(call, (await list(call, path)).snapshots, path, meant(call, path, name)).snapshot;
+}
+
+/** For a reader in a job, `current` is the snapshot that the ordinary path shows to it. */
+function meant({ caller }: Call, path: string, name: string): string {
+  const chosen = name === 'current' ? chosenPath(caller.snapshots, path) : path;
+  return chosen === path ? name : (snapshotPlaceOf(chosen)?.id ?? name);
 }
 
 function refuseVersioned(path: string): void {
