@@ -103,7 +103,7 @@ export class CliContext {
    * @throws invalid_argument for malformed peers or durations, config_invalid for a token or a file
    *   of authorities.
    */
-  async connect(): Promise<RingloadClient> {
+  async connect({ snapshots }: { readonly snapshots?: string } = {}): Promise<RingloadClient> {
     const { peers, token, caFile, timeoutMs = CALL_TIMEOUT_DEFAULT_MS } = await this.access();
     const ca = caFile === undefined ? undefined : await authoritiesIn(caFile);
     const signal = this.interrupt();
@@ -116,6 +116,7 @@ export class CliContext {
       onNotice,
       onWarning: (text) => printWarnings(this.terminal, text),
       token,
+      snapshots,
       ca,
       explainsTimeouts: true,
     });

@@ -9,6 +9,7 @@ import { authoritiesIn, type CliContext } from '../context.ts';
 import { requireAllMembers } from '../partial.ts';
 import { formatCount, formatSize, plural, printable } from '../text/format.ts';
 import { FileDownloader, type FileDownload } from './file-downloader.ts';
+import { holdShown } from './held-snapshots.ts';
 import { allFiles, isDeleted, listedFiles, placed, ringOf, type ListingNotes } from './listing.ts';
 import { CopyProgress } from './progress.ts';
 import { Target } from './target.ts';
@@ -27,7 +28,9 @@ const UNCOPIED_LINK =
 export async function getTree(context: CliContext, request: TreeRequest): Promise<number> {
   const { root, directory, syncs, deletes } = request;
   const { terminal } = context;
-  const client = await context.connect();
+  await using held = await holdShown(context, root);
+  const { snapshots } = held;
+  const client = await context.connect({ snapshots });
   const stop = new AbortController();
   const signal = AbortSignal.any([context.interrupt(), stop.signal]);
   const target = new Target(directory);
@@ -84,7 +87,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
 
   const { ring = [], guest, patienceMs } = await ringOf(client, root);
   client.learnAddresses(ring.map(({ address }) => address));
-  const peers = await openPeers(context, client.clusterId, signal);
+  const peers = await openPeers(context, { clusterId: client.clusterId, snapshots }, signal);
   peers.choice.setPatience(patienceMs);
   peers.choice.setMembers(ring, guest);
   const copier = new FileDownloader({
@@ -128,6 +131,7 @@ export async function getTree(context: CliContext, request: TreeRequest): Promis
   await copier.finish();
   signal.throwIfAborted();
   stop.abort();
+  await held.requireUnswitched();
 
   const { saved, failedCount } = progress;
   terminal.draw('');
@@ -175,13 +179,14 @@ function directoriesOf(copies: readonly FileDownload[]): Set<string> {
 
 async function openPeers(
   context: CliContext,
-  clusterId: string | undefined,
+  { clusterId, snapshots }: { readonly clusterId: string | undefined; readonly snapshots: string },
   signal: AbortSignal,
 ): Promise<Peers> {
   const { peers, token, caFile } = await context.access();
   return new Peers({
     settings: { peers, caFile },
     token: () => token,
+    snapshots,
     cluster: () => clusterId,
     ca: caFile === undefined ? undefined : await authoritiesIn(caFile),
     counters: { rangeRequests: 0, batchRequests: 0, fetchedBytes: 0 },
