@@ -4,8 +4,10 @@ import subprocess
 import sys
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from itertools import chain
 from pathlib import Path
+from typing import Any
 
 import pytest
 from conftest import put
@@ -224,3 +226,63 @@ def test_a_lock_file_is_loaded_again(work: str, fs: RingloadFileSystem, tmp_path
             ringload.load(work, lock_file=lock)
     finally:
         ringload.remove_snapshots(work, all=True)
+
+
+def test_one_call_or_object_reads_one_snapshot(
+    work: str, fs: RingloadFileSystem, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    """Each reader gets a publication right after its first request for names or bytes."""
+    root = f"{work}/set"
+    paths = [f"s3://{root}/{name}" for name in ("a/1", "b/1", "c/1")]
+    version, is_due = 0, False
+
+    def publish() -> None:
+        nonlocal version
+        version += 1
+        for path in [*paths, f"{root}/c/since-{version}"]:
+            put(path.removeprefix("s3://"), b"%d" % version)
+        ringload.load(root, snapshot=True).wait(timeout=60, progress=False)
+
+    def open_and_publish(self: Peers, method: str, target: str, *more: Any, **named: Any) -> Any:
+        nonlocal is_due
+        response = send(self, method, target, *more, **named)
+        if is_due and target in ("/v1/files/batch", "/v1/files/children"):
+            is_due = False
+            publish()
+        return response
+
+    def newest(names: Iterable[str]) -> list[bytes]:
+        return [b"%d" % sum("since" in name for name in names)]
+
+    def copied() -> list[bytes]:
+        fs.get(root, str(tmp_path / "copy"), recursive=True)
+        return [each.read_bytes() for each in tmp_path.glob("copy/*/1")]
+
+    def content(path: str, data: bytes) -> bytes:
+        return data if path in paths else b""
+
+    readers: dict[str, Callable[[], Iterable[bytes]]] = {
+        "read_many": lambda: ringload.read_many(paths),
+        "batches": lambda: chain(*ringload.batches(paths, size=1, ahead=1)),
+        "a data set of files": lambda: map(FileDataset(paths).__getitem__, range(3)),
+        "a data set above": lambda: pickle.loads(pickle.dumps(FileDataset(work)))[:3],
+        "a stream": lambda: filter(None, FileStream(root, content, size=1)),
+        "walk": lambda: newest(name for _, _, names in fs.walk(root) for name in names),
+        "cat": lambda: fs.cat(f"{root}/*/1").values(),
+        "get": copied,
+    }
+    send = Peers.open
+    monkeypatch.setattr(Peers, "open", open_and_publish)
+    monkeypatch.setattr("ringload.batch.REQUEST_MAX_COUNT", 1)
+    publish()
+    for name, read in readers.items():
+        before, is_due = version, True
+        assert (name, set(read()), version) == (name, {b"%d" % before}, before + 1)
+
+    data: FileDataset[bytes] = FileDataset(root)
+    kept = data[0]
+    while not ringload.snapshots(root)[-1].holders:
+        time.sleep(0.05)
+    publish()
+    publish()
+    assert (data.paths[0], data[0]) == (paths[0], kept)

@@ -87,7 +87,7 @@ def test_only_a_walk_in_a_snapshot_takes_pages(
     assert len(list(fs.walk(root))) == len(pages) - 1 == COUNT + 4
 
 
-def test_a_slow_walk_shows_the_next_snapshot(
+def test_a_slow_walk_stays_on_its_snapshot(
     fs: RingloadFileSystem, root: str, pages: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     levels = fs.walk(root)
@@ -95,4 +95,5 @@ def test_a_slow_walk_shows_the_next_snapshot(
     Path(root.removeprefix("file://"), "c9/new").write_text("new")
     publish(root)
     monkeypatch.setattr(walks, "MAX_AGE_SECONDS", 0.0)
-    assert list(levels)[-1] == (f"{root}/c9", [], ["f", "new"])
+    assert list(levels)[-1] == (f"{root}/c9", [], ["f"])
+    assert list(fs.walk(root))[-1] == (f"{root}/c9", [], ["f", "new"])

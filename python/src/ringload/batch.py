@@ -10,6 +10,7 @@ from typing import Literal, overload
 
 import urllib3
 
+from ringload.chosen import ChosenPeers, Snapshots
 from ringload.errors import ChangedError, RingloadError, printable
 from ringload.frames import Frames
 from ringload.holds import Hold, holds_on, note_read
@@ -60,7 +61,8 @@ def read_many(
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
 ) -> list[bytes] | list[bytes | RingloadError]:
-    """The bytes of these files, in the same order. Parts of one file are of one version.
+    """The bytes of these files, in the same order. Parts of one file are of one version, and the
+    files of a published directory are of one snapshot.
 
     A part has the bytes that ``data[offset:offset + length]`` would have.
 
@@ -88,6 +90,8 @@ def read_versions(
     paths = [file if isinstance(file, str) else str(file["path"]) for file in files]
     note_read(peers, paths)
     counts = Counter(paths)
+    if len(counts) > 1 or isinstance(peers, ChosenPeers):
+        peers = Snapshots.of(peers, holds=False).for_files(counts)
     found: list[bytes | RingloadError] = []
     sizes: dict[str, int] = {}
 
@@ -139,7 +143,7 @@ def batches(
     """The bytes of these files in lists of ``size``, in the same order.
 
     While one list is used, the next ones are fetched: ``ahead`` of them, which is also how many are
-    in memory besides.
+    in memory besides. All lists have the same snapshot of a published directory.
 
     :param errors: as in :func:`read_many`
     """
@@ -156,12 +160,14 @@ def _ahead(
     pool = ThreadPoolExecutor(ahead, "ringload-batch")
     begun: deque[Future[list[bytes]]] = deque()
     held: dict[str, Hold] = {}
+    snapshots = Snapshots.of(peers, holds=True)
     try:
         while True:
             # One of them is given out, and `ahead` stay.
             while len(begun) <= ahead and (some := list(islice(paths, size))):
                 held |= {each.path: each for each in holds_on(peers, some)}
-                begun.append(pool.submit(read_many, some, errors=errors, peer=peers))  # type: ignore[arg-type]
+                chosen = snapshots.for_files(some)
+                begun.append(pool.submit(read_many, some, errors=errors, peer=chosen))  # type: ignore[arg-type]
             if not begun:
                 return
             yield begun.popleft().result()

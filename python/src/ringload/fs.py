@@ -5,6 +5,8 @@ its owner, the peer that has it on its disk. A file that is not cached is read t
 
 fsspec's own ``walk``, ``find``, ``exists``, ``isdir``, ``isfile`` and ``expand_path`` take every
 error for "there is no such file". Those here do so only for a file that is missing.
+
+One call gets one snapshot of a published directory.
 """
 
 import os
@@ -13,7 +15,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from glob import has_magic
-from typing import Any
+from typing import Any, Self
 from urllib.parse import quote
 
 import urllib3
@@ -22,6 +24,7 @@ from fsspec.spec import AbstractBufferedFile
 
 from ringload import listing
 from ringload.batch import Wanted, read_versions
+from ringload.chosen import Snapshots
 from ringload.errors import ChangedError, NotFoundError, RingloadError, printable
 from ringload.holds import Hold, holds_on, note_read
 from ringload.listing import Info
@@ -131,7 +134,8 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         ``"omit"`` or a function. A path that does not exist has nothing in it."""
         _check_depth(maxdepth)
         top = self._strip_protocol(path)
-        walk = Walk(self.peers, top, self._is_cached_only(options))
+        snapshots = Snapshots.of(self.peers, holds=True)
+        walk = Walk(self.peers, top, self._is_cached_only(options), snapshots)
 
         def visit(name: str, depth: int) -> Iterator[tuple[str, Any, Any]]:
             try:
@@ -277,16 +281,39 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
     ) -> Any:
         """The bytes of one file, or of many by path: many are read by few requests."""
         start, end = options.pop("start", None), options.pop("end", None)
-        expanded = self._expand(path, recursive, options.pop("maxdepth", None), options)
+        fixed = self._on_one_snapshot(path, recursive, holds=False)
+        expanded = fixed._expand(path, recursive, options.pop("maxdepth", None), options)
         paths = sorted(name for name, kind in expanded.items() if kind != "directory")
         if isinstance(path, (str, os.PathLike)) and paths == [self._strip_protocol(path)]:
-            return self.cat_file(paths[0], start, end)
-        results = self.cat_ranges(paths, start, end, on_error=on_error)
+            return fixed.cat_file(paths[0], start, end)
+        results = fixed.cat_ranges(paths, start, end, on_error=on_error)
         return {
             name: result
             for name, result in zip(paths, results, strict=True)
             if on_error != "omit" or isinstance(result, bytes)
         }
+
+    def get(
+        self, rpath: Any, lpath: Any, recursive: bool = False, *more: Any, **options: Any
+    ) -> Any:
+        """Saves files on the local disk. Those of a published directory are of one snapshot."""
+        fixed = self._on_one_snapshot(rpath, recursive, holds=True)
+        return AbstractFileSystem.get(fixed, rpath, lpath, recursive, *more, **options)
+
+    def _on_one_snapshot(self, path: Any, recursive: bool, holds: bool) -> Self:
+        """This file system for one call that lists and reads these names and patterns."""
+        given = [path] if isinstance(path, (str, os.PathLike)) else path
+        names = [self._strip_protocol(each) for each in given]
+        has_trees = recursive or any(map(has_magic, names))
+        if not has_trees and len(names) < 2:
+            return self
+        snapshots = Snapshots.of(self.peers, holds)
+        tops = (re.sub(r"/[^/]*[*?\[].*", "", each) for each in names)
+        chosen = snapshots.for_trees(tops) if has_trees else snapshots.for_files(names)
+        # `copy` would return this instance, which fsspec keeps for its arguments.
+        fixed = object.__new__(type(self))
+        vars(fixed).update(vars(self), peers=chosen)
+        return fixed
 
     def cat_ranges(
         self,

@@ -83,6 +83,15 @@ class _Lease:
 
 
 def _use(peers: Peers, root: str, id: str, user: Hold | None, holder: str | None = None) -> _Lease:
+    lease = _begin(peers, root, id, user, holder)
+    lease.asked.wait(WAIT_MAX_S)
+    lease.asked.set()
+    return lease
+
+
+def _begin(
+    peers: Peers, root: str, id: str, user: Hold | None, holder: str | None = None
+) -> _Lease:
     with _lock:
         same = (each for each in _leases if (each.root, each.id) == (root, id))
         lease = next((each for each in same if each.peers.is_same(peers)), None)
@@ -93,8 +102,6 @@ def _use(peers: Peers, root: str, id: str, user: Hold | None, holder: str | None
             lease.users.add(user)
         if lease.thread is None:
             lease.start(is_taken=not lease.is_own)
-    lease.asked.wait(WAIT_MAX_S)
-    lease.asked.set()
     return lease
 
 
@@ -174,6 +181,13 @@ def hold(
 def holds_on(peers: Peers, paths: Iterable[str]) -> list[Hold]:
     """For a reader to keep. A hold that cannot be taken now is tried again, and raises nothing."""
     return [_held(f"{root}/.snapshot/{id}", peers, root, id) for root, id in _snapshots_of(paths)]
+
+
+def hold_soon(peers: Peers, root: str, id: str) -> Hold:
+    """For a current snapshot, which outlasts the next publication. So the reader does not wait."""
+    held = Hold(f"{root}/.snapshot/{id}")
+    held._lease = _begin(peers, root, id, held)
+    return held
 
 
 def note_read(peers: Peers, paths: Iterable[str]) -> None:

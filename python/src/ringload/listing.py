@@ -19,6 +19,8 @@ type OnPage = Callable[[dict[str, Any]], None]
 
 #: Sorts behind every other character.
 LAST = "\U0010ffff"
+#: In a cursor, between the last path of a page and the id of its snapshot.
+SNAPSHOT_MARK = "\x01"
 #: How a peer refuses a path that lies above its mounts, among other paths.
 ABOVE_MOUNTS = frozenset({"path_not_mounted", "invalid_argument"})
 #: How a peer refuses to stat a path that may still be a directory.
@@ -116,13 +118,14 @@ def cached(peers: Peers, path: str, is_recursive: bool) -> list[Info]:
             text = f"files of {printable(path)} may be missing: the peers {missing} are unreachable"
             warnings.warn(text, RuntimeWarning, stacklevel=2)
         after = page.get("next")
+        last, mark, snapshot = (after or "").partition(SNAPSHOT_MARK)
         for file in map(_file, page["files"]):
             first, slash, _rest = file["name"][len(prefix) :].partition("/")
             entry = directory(prefix + first) if slash and not is_recursive else file
             found[entry["name"]] = entry
             # The next page begins behind the directory in which this one ends.
-            if entry is not file and after == full_path(file["name"]):
-                after = full_path(f"{entry['name']}/{LAST}")
+            if entry is not file and last == full_path(file["name"]):
+                after = full_path(f"{entry['name']}/{LAST}") + mark + snapshot
     return list(found.values())
 
 

@@ -1,7 +1,8 @@
 """Data sets for PyTorch, which the package does not install.
 
 Without ``torch`` they are a plain sequence and a plain iterable, for any other training loop.
-A data set holds the snapshots that its paths are in, for as long as it exists.
+A data set reads the snapshots that its paths showed when it was made, and holds them for as long as
+it exists.
 """
 
 # Workers need no fsspec. From Python 3.15 on, they start without importing it.
@@ -16,6 +17,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, overload
 
 from ringload.batch import batches, read_many
+from ringload.chosen import Snapshots
 from ringload.errors import NotFoundError, printable
 from ringload.fs import RingloadFileSystem
 from ringload.holds import holds_on
@@ -64,6 +66,27 @@ class _WithPaths:
     def paths(self, paths: Sequence[str]) -> None:
         vars(self)["paths"] = SharedPaths.behind(paths)
 
+    def _open(
+        self,
+        paths: str | Sequence[str],
+        peer: str | Sequence[str] | None,
+        token: str | None,
+        ca_file: str | os.PathLike[str] | None,
+    ) -> None:
+        peers = Peers(peer, token, ca_file)
+        self._holds = holds_on(peers, [paths] if isinstance(paths, str) else paths)
+        snapshots = Snapshots(peers, holds=True)
+        if not isinstance(paths, str):
+            self._peers = snapshots.for_files(paths)
+            self._take_paths(paths)
+            return
+        files = RingloadFileSystem(peer, token, ca_file, skip_instance_cache=True)
+        files.peers = self._peers = snapshots.for_trees([files._strip_protocol(paths)])
+        found = files.find(paths)
+        if not found:
+            raise NotFoundError(f"{printable(str(paths))} has no files")
+        self._take_paths(SharedPaths(PackedPaths(map(full_path, found))))
+
     def _take_paths(self, paths: SharedPaths | Sequence[str]) -> None:
         if isinstance(paths, SharedPaths) and type(self).paths is _WithPaths.paths:
             vars(self)["paths"] = paths
@@ -91,9 +114,7 @@ class FileDataset[Item](_WithPaths, Dataset[Item]):
         token: str | None = None,
         ca_file: str | os.PathLike[str] | None = None,
     ) -> None:
-        self._peers = Peers(peer, token, ca_file)
-        self._holds = holds_on(self._peers, [paths] if isinstance(paths, str) else paths)
-        self._take_paths(_files_of(paths, peer, token, ca_file))
+        self._open(paths, peer, token, ca_file)
         self.transform = transform
 
     def __len__(self) -> int:
@@ -145,9 +166,7 @@ class FileStream[Item](_WithPaths, IterableDataset[Item]):
         self.world_size = own_size if world_size is None else world_size
         if not 0 <= self.rank < self.world_size:
             raise ValueError(f"rank {self.rank} is not among {self.world_size}")
-        self._peers = Peers(peer, token, ca_file)
-        self._holds = holds_on(self._peers, [paths] if isinstance(paths, str) else paths)
-        self._take_paths(_files_of(paths, peer, token, ca_file))
+        self._open(paths, peer, token, ca_file)
         self.transform = transform
         self.size = size
         self.seed = seed
@@ -264,20 +283,6 @@ class FileStream[Item](_WithPaths, IterableDataset[Item]):
             item = self.transform(paths[index], data)
             at["position"] += 1
             yield item
-
-
-def _files_of(
-    paths: str | Sequence[str],
-    peer: str | Sequence[str] | None,
-    token: str | None,
-    ca_file: str | os.PathLike[str] | None,
-) -> SharedPaths | Sequence[str]:
-    if not isinstance(paths, str):
-        return paths
-    found = RingloadFileSystem(peer, token, ca_file).find(paths)
-    if not found:
-        raise NotFoundError(f"{printable(str(paths))} has no files")
-    return SharedPaths(PackedPaths(map(full_path, found)))
 
 
 def _digest_of(paths: Sequence[str]) -> str:

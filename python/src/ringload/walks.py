@@ -2,8 +2,8 @@
 
 A peer says where such a page has exactly the names that each directory would list (``walkRoot``).
 The rules are those of a FUSE mount: each small directory pays a share of a page, so large
-directories and short walks fetch none. Nothing reports changes here, so a page is used for only
-as long as a mount may take to show one.
+directories and short walks fetch none. Outside snapshots nothing reports changes here, so a page is
+used for only as long as a mount may take to show one.
 """
 
 import time
@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ringload import listing
+from ringload.chosen import Snapshots
 from ringload.listing import Info
 from ringload.paths import full_path, short_path
 from ringload.peers import Peers
@@ -56,10 +57,16 @@ class _Page:
 
 
 class Walk:
-    """Lists the directories at and below ``top``, best in the order of their names."""
+    """Lists the directories at and below ``top``, best in the order of their names.
 
-    def __init__(self, peers: Peers, top: str, is_cached_only: bool) -> None:
+    :param snapshots: those that all levels show; ``None``: each shows the current one
+    """
+
+    def __init__(
+        self, peers: Peers, top: str, is_cached_only: bool, snapshots: Snapshots | None = None
+    ) -> None:
         self._peers = peers
+        self._snapshots = snapshots
         self._top = top
         self._is_cached_only = is_cached_only
         #: The directory whose pages have the one that was listed last.
@@ -70,6 +77,8 @@ class Walk:
 
     def children(self, path: str) -> list[Info]:
         """As :func:`listing.children`, or :func:`listing.cached` for one level."""
+        if self._snapshots:
+            self._peers = self._snapshots.for_levels([path])
         # Only a peer can tell why a directory has no names.
         found = self._from_pages(path) or self._ask(path)
         if self._root is not None and len(found) <= _PAGE_COUNT / 4:
