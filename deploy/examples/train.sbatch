@@ -5,7 +5,7 @@
 # sbatch train.sbatch PATH COMMAND…: runs COMMAND once PATH is cached. It loads PATH only if the
 # cluster does not have it, so it changes nothing for other jobs. New versions come from the
 # publisher's command: ringload load PATH --snapshot --replicas 2
-# With DATA_DIR, PATH is mounted at that directory, and stays on one snapshot while COMMAND runs.
+# PATH stays on one snapshot while COMMAND runs. With DATA_DIR, it is mounted at that directory.
 # %j in it becomes the job's id, which keeps the tasks of an array on one node apart: /tmp/data-%j.
 # COMMAND finds that directory in DATA_DIR.
 # COMMAND finds the id of that snapshot in RINGLOAD_SNAPSHOT, and its path in RINGLOAD_SNAPSHOT_PATH.

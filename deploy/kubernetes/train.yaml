@@ -1,5 +1,5 @@
 # A job that trains on a published path. It loads nothing, so it changes nothing for other jobs. The program
-# stays on one snapshot if it reads the keys below train/.snapshot/$RINGLOAD_SNAPSHOT/ at the S3 port.
+# reads the keys below train/ at the S3 port, and stays on one snapshot.
 # The Job's uid is its name, so each of its pods gets the same snapshot.
 # The image needs the ringload command: install its wheel with pip.
 # It meets the Pod Security level `restricted`.

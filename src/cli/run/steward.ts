@@ -19,6 +19,7 @@ import { OwnPeer } from './own-cache/own-peer.ts';
 import { flagOf, type Folder, type Plan, requireSameTerms, termsOf } from './plan.ts';
 import { poll } from './poll.ts';
 import { Services, warn } from './services.ts';
+import { jobAccess } from './on-cluster/job-access.ts';
 import { StandingCluster } from './on-cluster/standing-cluster.ts';
 import { Tasks } from './tasks.ts';
 import {
@@ -161,10 +162,13 @@ class Steward {
     const read = plan.folders.filter(({ isWritten }) => !isWritten);
     for (const [at, folder] of read.entries()) await this.#mount(workspace, folder, ids[at]);
     await cluster.onMounted();
+    const paths = await cluster.pathsOf(ids);
+    await using client = cluster.connect(services.options.signal);
     return {
       ...cluster.accessVariables,
+      ...(await jobAccess(client, wanted, paths, this.#terminal)),
       RINGLOAD_SNAPSHOT: ids.join(','),
-      RINGLOAD_SNAPSHOT_PATH: (await cluster.pathsOf(ids)).join(','),
+      RINGLOAD_SNAPSHOT_PATH: paths.join(','),
     };
   }
 
@@ -220,8 +224,9 @@ class Steward {
 }
 
 async function newSecrets({ usesTls }: Plan): Promise<Secrets> {
-  const draw = (): string => randomBytes(SECRET_BYTES).toString('base64url');
-  const secrets = { secret: draw(), token: `rl_${draw()}` };
+  const draw = (): string => randomBytes(SECRET_BYTES).toString('hex');
+  // llama.cpp sends only a token that has the form of the hub's.
+  const secrets = { secret: draw(), token: `hf_${draw()}` };
   if (!usesTls) return secrets;
   const { newAuthority } = await import('./own-cache/authority.ts');
   return { ...secrets, authority: await newAuthority() };

@@ -20,12 +20,12 @@ export const run: CommandSpec = {
     {
       flags: '--cluster',
       description:
-        'start no peer: use the cluster of --peer, hold the snapshot of a published path, which --mount and the path in RINGLOAD_SNAPSHOT_PATH show, and load any other path',
+        'start no peer: use the cluster of --peer, keep the command on one snapshot of a published path, and load any other path',
     },
     {
       flags: '--load <path>',
       description:
-        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID, or snapshot=none for files that follow the store; from=FILE loads exactly the files of a lock file (repeatable)',
+        'path to load before the command starts; settings of its store follow after commas, or with --cluster snapshot=ID, or snapshot=none to follow the store or its publications; from=FILE loads exactly the files of a lock file (repeatable)',
       repeatable: true,
     },
     {

@@ -201,12 +201,9 @@ test('run: only --cluster makes it use RINGLOAD_PEER', async (t) => {
   t.not(plan.load.segmented, false);
 });
 
-test('run: it warns of a chosen snapshot that nothing mounts, and of --peer before its name', async (t) => {
+test('run: it warns of --peer before its name', async (t) => {
   const logsOf = async (line: string) =>
     (await runInside([...line.split(' '), '--', './missing'])).stderr;
-  const chosen = 'run --cluster --load s3://b/d,snapshot=paper';
-  t.regex(await logsOf(chosen), /warning: .*RINGLOAD_SNAPSHOT_PATH/);
-  t.notRegex(await logsOf(`${chosen} --mount mnt`), /warning/);
   t.regex(await logsOf('--peer 127.0.0.1:1 run --load s3://b/d'), /warning: --peer.*\n.*not found/);
 });
 

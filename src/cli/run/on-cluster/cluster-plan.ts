@@ -43,7 +43,7 @@ export interface ClusterPlan extends ClusterAccess {
   readonly isUnique: boolean;
 }
 
-/** Chooses the store's files, in a live store or at a path that is not published. */
+/** Chooses what the ordinary path shows at each read: the store's files, or the snapshot that is current then. */
 export const NO_SNAPSHOT = 'none';
 
 const OWN_CACHE = 'the job has no cache of its own';
@@ -98,15 +98,7 @@ export function idleOptionWarnings(
     return [
       'the job loads into a cache of its own; to use the cluster of RINGLOAD_PEER, add --cluster',
     ];
-  if (!cluster || input.list('mount').length > 0) return [];
-  return cluster.paths
-    .filter(
-      ({ snapshot = 'current', from }) => !['current', NO_SNAPSHOT].includes(snapshot) || from,
-    )
-    .map(
-      ({ path }) =>
-        `the job has no --mount, and ${path} does not show the snapshot that it has chosen: let the program read from $RINGLOAD_SNAPSHOT_PATH`,
-    );
+  return [];
 }
 
 /** @throws invalid_argument */

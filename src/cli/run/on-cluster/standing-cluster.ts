@@ -207,16 +207,17 @@ export class StandingCluster implements Peers {
     return found?.id ?? name;
   }
 
-  /** @returns the id of a snapshot whose tag is that word @throws if the path shows a snapshot */
+  /** @returns the id of a snapshot whose tag is that word */
   async #withoutSnapshot(path: string): Promise<string | undefined> {
     const tagged = await this.#client.snapshots.named(path, NO_SNAPSHOT);
     if (tagged) return tagged.id;
     if (await this.#client.isLive(path)) return this.#prefetch(path);
     const id = await startPlainly(this.#context, this.#client, this.#startOf(path));
     if (id === undefined) return this.#tellPlain(path);
-    throw invalidArgument(
-      `${path} is published, and shows only its snapshots: leave out snapshot=${NO_SNAPSHOT}`,
+    this.#context.terminal.message(
+      printable(`the job holds no snapshot, so ${path} follows its publications`),
     );
+    return undefined;
   }
 
   /** The ordinary path of a live store does not show its snapshot, and either may be meant. */

@@ -18,7 +18,7 @@ const PATH = 'PATH=/usr/local/bin:/usr/sbin:/usr/bin';
 /** The training of `train.yaml`: it reads a file at the S3 port, with the variables of its pod. */
 const TRAINING = `#!/bin/sh
 curl --fail --silent --show-error --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \\
-  "$AWS_ENDPOINT_URL/datasets/train/.snapshot/$RINGLOAD_SNAPSHOT/0"
+  "$AWS_ENDPOINT_URL/datasets/train/0"
 `;
 
 /** Writes an archive for `ctr images import`, and the drive. */

@@ -1,0 +1,45 @@
+/** Asks the cluster what `job-variables.ts` has to know. */
+import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
+import type { RingloadClient } from '../../../client/client.ts';
+import type { Terminal } from '../../terminal.ts';
+import { printWarnings } from '../../text/warn.ts';
+import type { ClusterPlan } from './cluster-plan.ts';
+import { choicesFor, jobVariables, USE_VERSIONED_PATH } from './job-variables.ts';
+import { leadsToPeer } from './peer-endpoints.ts';
+
+/**
+ * The variables that keep the job's program on its snapshots.
+ * @param paths as `RINGLOAD_SNAPSHOT_PATH` has them
+ */
+export async function jobAccess(
+  client: RingloadClient,
+  { peers, token, caFile }: ClusterPlan,
+  paths: readonly string[],
+  terminal: Terminal,
+): Promise<Record<string, string>> {
+  // In a live store the ordinary path stays live.
+  const shown = paths.map(async (path) => {
+    const ordinary = livePathOf(path);
+    return ordinary !== path && (await client.isLive(ordinary)) ? ordinary : path;
+  });
+  const snapshots = choicesFor(await Promise.all(shown));
+  if (snapshots === '') return {};
+  const warn = (text: string): void => printWarnings(terminal, text);
+  const view = await client.cluster();
+  const all = [...view.members.filter(({ state }) => state !== 'left'), ...(view.guests ?? [])];
+  // It would refuse the job's credentials.
+  const old = all.find(({ version }) => version?.startsWith('0.9.'));
+  if (old) {
+    warn(
+      `the peer ${old.address} runs ${old.version ?? ''}, so only a mount keeps the job on its snapshot: without one, ${USE_VERSIONED_PATH}`,
+    );
+    return {};
+  }
+  const { env } = process;
+  const caFiles = [caFile, env['AWS_CA_BUNDLE'], env['SSL_CERT_FILE'], env['REQUESTS_CA_BUNDLE']];
+  const cluster = {
+    isAt: (url: string) => leadsToPeer(url, { view, peers, caFiles }),
+    hasKey: (id: string) => client.hasKey(id),
+  };
+  return jobVariables({ snapshots, token, env, cluster, warn });
+}
