@@ -16,6 +16,8 @@ export let stage: Stage;
 export let peers: [Peer, Peer, Peer];
 /** Its directory `lists` is mounted. */
 export let folder: TempFolder;
+/** A live store, which is the bucket `copies`. */
+export let copies: string;
 
 /** The token of each principal is its name. */
 const principal = (name: string, more: object): object => ({
@@ -33,6 +35,8 @@ sharedByTests(
     folder = await tempFolder('secured');
     const lists = join(folder.path, 'lists');
     await mkdir(lists);
+    await mkdir(join(folder.path, 'copies'));
+    copies = `file://${folder.path}/copies`;
     trainer = principal('trainer', {
       role: 'load',
       paths: ['s3://origin/train', `file://${lists}`],
@@ -40,11 +44,13 @@ sharedByTests(
     });
     doors = await openDoorStage({
       principals: [ops, viewer, trainer],
-      mounts: [`file://${lists}`],
+      mounts: [`file://${lists}`, `${copies},writes=live`],
       zones: ['a', 'a', 'b'],
       env: {
         // Tasks that leave a slow owner make further copies and requests.
         RINGLOAD_LOAD_SLOW_AFTER_MS: '10m',
+        RINGLOAD_HF_REPOSITORIES: 's3://origin/own',
+        RINGLOAD_HF_XET_THRESHOLD_BYTES: '4000',
       },
     });
     ({ stage } = doors);
