@@ -8,6 +8,7 @@
  * not know the call, responds with `method_not_allowed`. `askAll` counts it as failed; after `ask`, catch that
  * code.
  */
+import type { RemovedRecord } from '../write/removals/removal-link.ts';
 import type { AuditEntry } from '../base/model/reports/audit.ts';
 import type { Ailment } from '../base/ailments.ts';
 import { type Append, APPEND_TELL_MS } from '../base/net/append.ts';
@@ -108,7 +109,7 @@ export const PEER_CALLS = {
   /** The attributes that the under store sent to the owner that fetched the segment. */
   attributes: call<SegmentKey, ObjectAttributes | undefined>('object.told', 10_000),
   deletedCandidates: call<ScanRequest, Records>('deleted.candidates', WHOLE_CACHE_MS),
-  deletedRemove: call<Records>('deleted.remove', WHOLE_CACHE_MS),
+  deletedRemove: call<readonly RemovedRecord[]>('deleted.remove', WHOLE_CACHE_MS),
   /** Asks the leader for the room of a job's deleted files. True: some have given it, and more may. */
   deletedSearch: call<JobId, boolean>('deleted.search', 10_000),
   /** The segments of these deleted files count as unused room. */

@@ -1,4 +1,5 @@
 /** Finds and removes deleted and replaced files on all members for a load, and does this peer's part of that. */
+import { lastPassOver } from '../../cluster/state/records/loaded-paths.ts';
 import type { JobId, PeerId } from '../../base/ids.ts';
 import { gather, type Call } from '../../base/calls/peer-call.ts';
 import {
@@ -23,12 +24,15 @@ import {
 import type { PassNumber } from '../../versions/loads/pass-number.ts';
 import type { Reload } from '../../versions/loads/reloaded-bytes.ts';
 
+/** `knownTo`: the newest number of the log when its removal began. Peers of 0.9.0 send none. */
+export type RemovedRecord = FileRecord & { readonly knownTo?: number };
+
 export interface RemovalLinkOptions extends Omit<OtherHoldersOptions, 'placement'> {
   readonly calls: OtherHoldersOptions['calls'] & {
     readonly deletedCandidates: Call<ScanRequest, readonly FileRecord[]>;
     readonly holds: Call<readonly SegmentKey[], readonly boolean[]>;
     readonly reloadEnded: Call<Reload>;
-    readonly deletedRemove: Call<readonly FileRecord[]>;
+    readonly deletedRemove: Call<readonly RemovedRecord[]>;
     readonly deletedRetire: Call<readonly FileRecord[]>;
   };
   readonly ring: { readPlacement(): Owners };
@@ -65,13 +69,14 @@ export class RemovalLink implements Caches {
   }
 
   async remove(records: readonly FileRecord[], unreached: Set<PeerId>): Promise<void> {
-    const { calls, ring, queue } = this.#options;
+    const { calls, ring, queue, state } = this.#options;
+    const removed = records.map((record) => ({ ...record, knownTo: state.current.changes.last }));
     await queue.add(records.map(({ path, version }) => ({ kind: 'removal', path, version })));
     // The change brings no segments, and tells nobody when they are gone.
     const { members, isReachable } = ring.readPlacement();
     for (const peer of this.unreachable()) unreached.add(peer);
     const { failed } = await gather(members.filter(isReachable), (peer) =>
-      calls.deletedRemove.askTogether(peer, records),
+      calls.deletedRemove.askTogether(peer, removed),
     );
     for (const peer of failed) unreached.add(peer);
   }
@@ -115,15 +120,21 @@ export class RemovalLink implements Caches {
       .slice(0, request.limit);
   }
 
-  /** The records go first, so that no repair restores the segments. Another version stays. */
-  async #removeHere(records: readonly FileRecord[]): Promise<void> {
-    const { catalog, readers } = this.#options;
+  /**
+   * The records go first, so that no repair restores the segments. Another version stays. So does a file that a later
+   * pass may have found in the store again: the removal's entry in the log decides about that one.
+   */
+  async #removeHere(all: readonly RemovedRecord[]): Promise<void> {
+    const { catalog, readers, state } = this.#options;
+    const records = all.filter(
+      ({ path, knownTo = Infinity }) => lastPassOver(state.current, path) <= knownTo,
+    );
     const names = records.map(({ path }) => path);
     const same = (await catalog.getAll(names)).flatMap((record, at) =>
       record && record.version === records[at]?.version ? record : [],
     );
     await catalog.deleteAll(same.map(nameOf));
-    for (const { path, version } of records) readers.forget(path, version);
+    for (const { path, version } of all) readers.forget(path, version);
     await this.#retireHere(records);
   }
 

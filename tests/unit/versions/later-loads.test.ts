@@ -62,3 +62,24 @@ test.serial('later loads: inherited copies do not wait for a silent member', asy
   t.like(story.state.jobs.get(id), { run: 2, wantedCount: 3, spec: { replicaCount: 2 } });
   t.is(story.state.members.get(story.third.id)?.state, 'suspect');
 });
+
+test.serial('later loads: a removal that arrives late leaves what they have loaded', async (t) => {
+  const story = await Story.open(t);
+  const { fleet, leader } = story;
+  const { reader, cluster } = leader.services!;
+  await story.load();
+  const record = await fleet.settle('a lookup', reader.find(PATHS[0]!));
+  const copiesAfter = async (knownTo: number): Promise<number> => {
+    const members = [...story.state.members.keys()];
+    await fleet.settle(
+      'a removal',
+      cluster.calls.deletedRemove.askAll(members, [{ ...record, knownTo }]),
+    );
+    const found = await fleet.settle('a lookup', reader.find(record.path));
+    return found.source === 'catalog' ? copyCountOf(story, record.path) : 0;
+  };
+  const before = story.state.changes.last;
+  await story.load();
+  t.is(await copiesAfter(before), 1);
+  t.is(await copiesAfter(story.state.changes.last), 0);
+});

@@ -249,6 +249,12 @@ export function activeJobsAround({ jobs }: LoadedState, path: string): JobRecord
   return activeJobsIn(jobs).filter(({ spec }) => !spec.from && touches(reachOf(spec), path));
 }
 
+/** The number of the newest pass, ended or running, that may cover the file. 0: there is none. */
+export function lastPassOver(state: LoadedState, path: string): number {
+  const running = activeJobsAround(state, path).map(({ numbers }) => numbers?.last ?? 0);
+  return Math.max(0, ...running, ...recordsThatMayCover(state, path).map(({ number }) => number));
+}
+
 /** Whether a load, ended or active, has a path at, above or below this one. */
 export function isTouchedByLoad(state: LoadedState, path: string): boolean {
   return recordsAround(state, path).length > 0 || activeJobsAround(state, path).length > 0;
