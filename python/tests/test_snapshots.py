@@ -67,12 +67,14 @@ def test_a_tag_keeps_a_snapshot_to_compare_with(work: str, fs: RingloadFileSyste
             ringload.remove_snapshots(work, all=True, force=True)
 
 
-def test_a_load_warns_if_it_has_other_filters_than_the_snapshot(work: str) -> None:
+def test_a_load_with_other_filters_than_the_snapshot_needs_a_reset(work: str) -> None:
     put(f"{work}/file.bin")
     ringload.load(work, snapshot=True).wait(timeout=60, progress=False)
     try:
-        with pytest.warns(RuntimeWarning, match="was made with no filter"):
+        with pytest.raises(ringload.RingloadError, match="needs --reset"):
             ringload.load(work, snapshot=True, include="*.bin")
+        with pytest.warns(RuntimeWarning, match="was made with no filter"):
+            ringload.load(work, snapshot=True, include="*.bin", reset=True)
     finally:
         ringload.remove_snapshots(work, all=True)
 

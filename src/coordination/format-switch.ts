@@ -31,7 +31,8 @@ export class FormatSwitch {
   /** The first load of a cluster runs in the newest format. */
   prepare({ kind }: Command): Promise<void> | undefined {
     const state = this.#options.state();
-    const isFirstLoad = kind === 'job.submit' && this.#isDue() && !hasEndedLoads(state);
+    const isLoad = kind === 'job.submit' || kind === 'schedule.set';
+    const isFirstLoad = isLoad && this.#isDue() && !hasEndedLoads(state);
     return isFirstLoad ? this.#switch() : undefined;
   }
 

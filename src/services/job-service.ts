@@ -31,7 +31,8 @@ import {
 } from '../load/job/report/path-load.ts';
 import { loadedPathsOf } from '../cluster/state/records/loaded-paths.ts';
 import { inLiveOf, whyUnseenAt } from '../cluster/state/snapshots/published.ts';
-import { withRemembered } from '../cluster/state/snapshots/snapshot-settings.ts';
+import { withRemembered, withTimes } from '../cluster/state/snapshots/directory-filters.ts';
+import { requestCommandOf } from '../load/job/spec/request-command.ts';
 import { untilCaughtUp } from './catch-up.ts';
 import { RootSet } from '../cluster/state/root-set.ts';
 import { NO_CLIENT, type Attempt } from '../write/once/attempt.ts';
@@ -111,11 +112,16 @@ export class JobService {
       const submit = { isDecided: attempt.isDecided, ...(!onlyFinds && { start }) };
       return submitImport(this.#options, asked, submit);
     }
+    const { state, clock } = this.#options;
+    const timed = (asked: JobSpec): JobSpec => withTimes(state(), asked, clock.wallMs());
     if (!spec.ifMissing) {
       if (spec.snapshot) await untilCaughtUp(this.#options);
-      return this.#start(withRemembered(this.#options.state(), spec), { mayLoad, attempt });
+      return this.#start(timed(withRemembered(state(), spec, requestCommandOf)), {
+        mayLoad,
+        attempt,
+      });
     }
-    return this.#ifMissing.submit(spec, attempt, (missing, ifMissing) => {
+    return this.#ifMissing.submit(timed(spec), attempt, (missing, ifMissing) => {
       for (const path of missing.paths ?? [missing.path]) mayLoad?.(path);
       return this.#start(missing, { mayLoad, attempt, ifMissing });
     });

@@ -13,12 +13,7 @@ import { planLoad } from '../load/job/plan/load-planner.ts';
 import type { PlanTransport } from '../load/job/plan/planned-owners.ts';
 import type { LoadPlan, LockPlanEvent } from '../load/job/report/load-plan.ts';
 import { plannedCopyWarnings, secondCopyWarnings } from '../load/job/report/warnings.ts';
-import {
-  CLUSTER_FORMAT,
-  membersHolding,
-  membersWithout,
-  startsOf,
-} from '../cluster/state/cluster-format.ts';
+import { CLUSTER_FORMAT, membersWithout, startsOf } from '../cluster/state/cluster-format.ts';
 import { expectedFilesOf } from '../load/job/room/expected-files.ts';
 import { type JobSpec, JOB_LIMITS } from '../load/job/spec/spec.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
@@ -28,7 +23,8 @@ import { JobPreflight, type PreflightOptions } from '../load/job/listing/job-pre
 import { fewerCopies, inheriting } from '../cluster/state/inherited-copies.ts';
 import { checkSnapshotLimits } from '../cluster/state/snapshots/snapshot-limits.ts';
 import { inLiveOf, whyUnseen } from '../cluster/state/snapshots/published.ts';
-import { withRemembered } from '../cluster/state/snapshots/snapshot-settings.ts';
+import { withRemembered, withTimes } from '../cluster/state/snapshots/directory-filters.ts';
+import { requestCommandOf } from '../load/job/spec/request-command.ts';
 import { RingloadError } from '../base/errors.ts';
 import { jobId } from '../base/ids.ts';
 import { apply } from '../cluster/state/apply/apply.ts';
@@ -94,11 +90,11 @@ export class PlanService {
     { files, mayLoad }: PlanCaller = {},
   ): Promise<LoadPlan> {
     const { clock, rules } = this.#options;
-    const state = (): ClusterState => this.#stateFor(asked);
+    const state = (): ClusterState => this.#stateAtSubmit();
     const unseen = whyUnseen(state(), asked, inLiveOf(asked, rules.live));
     if (unseen) throw new RingloadError('conflict', unseen);
     const { keepMs, asOwner, ...spec } = await this.#preflight.check(
-      withRemembered(state(), asked),
+      withTimes(state(), withRemembered(state(), asked, requestCommandOf), clock.wallMs()),
     );
     if (mayLoad) await this.#preflight.checkIndex(spec, mayLoad);
     const foreign = asOwner && whyNotOwner(state(), spec);
@@ -148,10 +144,10 @@ export class PlanService {
   }
 
   /** The state that the submit would meet: a load switches the cluster to the newest format, if the members allow it. */
-  #stateFor({ snapshot }: JobSpec): ClusterState {
+  #stateAtSubmit(): ClusterState {
     const state = this.#options.state();
     const format = CLUSTER_FORMAT;
-    if ((snapshot ? membersHolding : membersWithout)(state, format).length > 0) return state;
+    if (membersWithout(state, format).length > 0) return state;
     return apply(state, { kind: 'cluster.useFormat', format, starts: startsOf(state), advice: '' })
       .state;
   }
@@ -163,7 +159,7 @@ export class PlanService {
     shown: ShownFiles | undefined,
   ): Promise<LoadPlan> {
     const { calls, ring, stores, caches, limits, clock, random, logger } = this.#options;
-    const state = (): ClusterState => this.#stateFor(spec);
+    const state = (): ClusterState => this.#stateAtSubmit();
     const leader = this.#options.leader();
     // If no leader can be asked, the plan looks for segments on more peers.
     const isInOrder =
@@ -203,7 +199,7 @@ export class PlanService {
     const maxKept = limitsOf(owner)?.maxKept;
     if (maxKept === undefined) return undefined;
     const [limits, atMs] = [{ owner, maxKept }, clock.wallMs()];
-    const submitted = apply(this.#stateFor(spec), {
+    const submitted = apply(this.#stateAtSubmit(), {
       kind: 'job.submit',
       jobId: jobId(newId()),
       // Its copies are settled, and must not be inherited again.

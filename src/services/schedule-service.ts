@@ -3,20 +3,22 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { mayUse } from '../read/rights/principal.ts';
 import { RingloadError } from '../base/errors.ts';
 import type { ScheduleResult } from '../cluster/state/commands.ts';
-import { loadCommandOf } from '../cluster/state/load-command.ts';
+import {
+  needsReset,
+  withRemembered,
+  withTimes,
+} from '../cluster/state/snapshots/directory-filters.ts';
 import { isBehind, type ScheduleRecord } from '../cluster/state/records/schedule-record.ts';
 import { Scheduler, type SchedulerOptions } from '../load/job/leader/schedules/scheduler.ts';
 import { JobPreflight, type PreflightOptions } from '../load/job/listing/job-preflight.ts';
 import { loweredCountWarnings } from '../load/job/snapshots/snapshot-warnings.ts';
 import { hiddenWarnings } from '../load/job/report/warnings.ts';
 import { answerOf, type Answer } from './load-answer.ts';
-import { JOB_DEFAULTS, type JobSpec } from '../load/job/spec/spec.ts';
+import { requestCommandOf } from '../load/job/spec/request-command.ts';
+import type { JobSpec } from '../load/job/spec/spec.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import { inLiveOf } from '../cluster/state/snapshots/published.ts';
-import {
-  withRemembered,
-  withScheduledCount,
-} from '../cluster/state/snapshots/snapshot-settings.ts';
+import { withScheduledCount } from '../cluster/state/snapshots/snapshot-settings.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
 import { rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
 import { snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
@@ -72,7 +74,9 @@ export class ScheduleService {
     const state = this.#options.state();
     // A load since the schedule's last run has the newer number.
     const asked = withScheduledCount(state, request.spec, undefined);
-    const { asOwner, ...stored } = withRemembered(state, asked);
+    const { asOwner, ...stored } = withRemembered(state, asked, (it) =>
+      requestCommandOf(it, request.everyMs),
+    );
     const settings = { ...request, spec: stored };
     let spec: JobSpec = stored;
     let lowered: readonly string[] = [];
@@ -129,7 +133,8 @@ export class ScheduleService {
     { spec, indexWithin }: ScheduleRequest,
     check: 'check' | 'checkRun',
   ): Promise<JobSpec> {
-    const checked = await this.#preflight[check](spec);
+    const { state, clock } = this.#options;
+    const checked = await this.#preflight[check](withTimes(state(), spec, clock.wallMs()));
     if (!indexWithin) return checked;
     await this.#preflight.checkIndex(checked, (line) => {
       if (mayUse({ name: '', role: 'load', paths: indexWithin }, line)) return;
@@ -137,6 +142,12 @@ export class ScheduleService {
       throw new RingloadError('forbidden', message);
     });
     return { ...checked, indexWithin };
+  }
+
+  /** It sets the schedule again. A rollback may have brought back other filters. */
+  #commandOf({ spec, everyMs }: ScheduleRecord): string {
+    const reset = needsReset(this.#options.state(), spec) && { reset: true as const };
+    return requestCommandOf({ ...spec, ...reset }, everyMs);
   }
 
   #statusOf(schedule: ScheduleRecord): ScheduleStatus {
@@ -151,7 +162,7 @@ export class ScheduleService {
       sinceMs,
       running: isRunning === true,
       behind: isBehind(schedule, this.#options.clock.wallMs()),
-      ...(schedule.isPaused && { paused: true, command: commandOf(schedule) }),
+      ...(schedule.isPaused && { paused: true, command: this.#commandOf(schedule) }),
       ...(warning !== undefined && { warning }),
       ...(warning !== undefined && rootsOf(spec).every(isInSnapshot) && { frozen: true }),
       ...(jobId !== undefined && { jobId }),
@@ -163,13 +174,6 @@ export class ScheduleService {
       }),
     };
   }
-}
-
-/** It leaves out the defaults. */
-function commandOf({ spec, everyMs }: ScheduleRecord): string {
-  const defaults: Readonly<Record<string, unknown>> = JOB_DEFAULTS;
-  const stated = Object.entries(spec).filter(([name, value]) => value !== defaults[name]);
-  return loadCommandOf({ ...Object.fromEntries(stated), path: spec.path }, everyMs);
 }
 
 function pack(text: string): ReturnType<SchedulerOptions['pack']> {

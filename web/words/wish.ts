@@ -1,6 +1,6 @@
 /** The fields of the form for a load, and how they become a request. */
 import { EVERY_PEER } from '../../src/base/model/copies.ts';
-import { formatExactSize } from '../../src/base/units.ts';
+import { formatExactDuration, formatExactSize } from '../../src/base/units.ts';
 import type { JobSpec } from '../../src/load/job/spec/spec.ts';
 
 export interface Wish {
@@ -64,8 +64,8 @@ export function otherFieldsOf(spec: JobSpec, change: string): object {
   const { paths, fileFilterRegex, when, ignoreNew, keepDeleted, fit, on = [] } = spec;
   const fields = {
     fileFilterRegex,
-    modifiedAfter: timeText(spec.modifiedAfterMs),
-    modifiedBefore: timeText(spec.modifiedBeforeMs),
+    modifiedAfter: timeText(spec.modifiedAfterMs, spec.modifiedAfterAgeMs),
+    modifiedBefore: timeText(spec.modifiedBeforeMs, spec.modifiedBeforeAgeMs),
     on: on.length > 1 ? on : undefined,
     segmented: spec.segmented && undefined,
     bandwidth: spec.bandwidthBps,
@@ -82,7 +82,8 @@ export function otherFieldsOf(spec: JobSpec, change: string): object {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
-function timeText(atMs: number | undefined): string | undefined {
+function timeText(atMs: number | undefined, ageMs: number | undefined): string | undefined {
+  if (ageMs !== undefined) return formatExactDuration(ageMs);
   return atMs === undefined ? undefined : new Date(atMs).toISOString();
 }
 

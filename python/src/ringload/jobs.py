@@ -157,8 +157,8 @@ def load(
     """Loads a file, a directory or several of them into the caches.
 
     If they are being loaded already, the job that is returned may wait for that load. An option
-    without effect, and filters or a marker that differ from those of the current snapshot, cause
-    a ``RuntimeWarning``.
+    without effect causes a ``RuntimeWarning``. Other filters than those of a published directory
+    need ``reset=True``.
 
     :param replicas: the number of copies, or ``all`` for one on every peer; default: as in the
         earlier loads of the files, or 1, or 2 for a first snapshot

@@ -12,6 +12,47 @@ export interface LastingFilters {
 export interface LoadFilters extends LastingFilters {
   readonly modifiedAfterMs?: number;
   readonly modifiedBeforeMs?: number;
+  /** The limit was given as an age. A job and a snapshot also have the time that it has meant; a schedule has not. */
+  readonly modifiedAfterAgeMs?: number;
+  readonly modifiedBeforeAgeMs?: number;
+}
+
+/** The two limits for the time of a file. */
+export const TIME_LIMITS = [
+  { time: 'modifiedAfterMs', age: 'modifiedAfterAgeMs' },
+  { time: 'modifiedBeforeMs', age: 'modifiedBeforeAgeMs' },
+] as const;
+
+export function hasAge(filters: LoadFilters): boolean {
+  return TIME_LIMITS.some(({ age }) => filters[age] !== undefined);
+}
+
+/** Without the times that its ages have meant. */
+export function withAgesOnly<Filters extends LoadFilters>(filters: Filters): Filters {
+  const meant = TIME_LIMITS.filter(({ age }) => filters[age] !== undefined);
+  return without(
+    filters,
+    meant.map(({ time }) => time),
+  );
+}
+
+/** With the times of its ages as fixed dates. */
+export function withDatesOnly<Filters extends LoadFilters>(filters: Filters): Filters {
+  return without(
+    filters,
+    TIME_LIMITS.map(({ age }) => age),
+  );
+}
+
+/** Without all its filters. */
+export function unfiltered<Filters extends LoadFilters>(filters: Filters): Filters {
+  const lasting = ['fileFilterRegex', 'include', 'exclude', 'minSizeBytes', 'maxSizeBytes'];
+  return without(filters, [...lasting, ...TIME_LIMITS.flatMap(({ time, age }) => [time, age])]);
+}
+
+function without<Filters extends object>(filters: Filters, names: readonly string[]): Filters {
+  const kept = Object.entries(filters).filter(([name]) => !names.includes(name));
+  return Object.fromEntries(kept) as Filters;
 }
 
 /** False also where different patterns happen to mean the same. */

@@ -20,6 +20,7 @@
  */
 import { RingloadError } from '../../base/errors.ts';
 import type { PeerId } from '../../base/ids.ts';
+import { hasAge } from '../../base/model/load-filters.ts';
 import type { Command } from './commands.ts';
 import { isPresent, type Announcement, type Member } from './records/member.ts';
 
@@ -87,6 +88,7 @@ const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = { 'mount.time':
 export function formatNeededBy(command: Command): number {
   if (command.kind === 'job.submit' && command.spec.republish !== undefined)
     return DECISIONS_FORMAT;
+  if (command.kind === 'schedule.set' && hasAge(command.settings.spec)) return DECISIONS_FORMAT;
   return FORMAT_OF_KIND[command.kind] ?? PREVIOUS_RELEASE.format;
 }
 
@@ -95,7 +97,8 @@ export function formatNeededBy(command: Command): number {
  * running peer reads. Otherwise the command is applied as the previous release applies it.
  */
 export function formatsWantedBy(command: Command): readonly number[] {
-  return command.kind === 'snapshot.rollback' ? [DECISIONS_FORMAT] : [];
+  const storesAge = command.kind === 'job.submit' && command.spec.snapshot && hasAge(command.spec);
+  return storesAge || command.kind === 'snapshot.rollback' ? [DECISIONS_FORMAT] : [];
 }
 
 /** The error of a peer that meets a format which it does not read. */

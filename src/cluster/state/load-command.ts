@@ -19,6 +19,7 @@ function valued(flag: string, values: string | number | readonly string[] | unde
 
 const given = (flag: string, isOn: unknown): string[] => (isOn ? [flag] : []);
 const timeOf = (ms?: number) => (ms === undefined ? ms : formatIsoTime(ms));
+const ageOf = (ms?: number) => (ms === undefined ? ms : formatExactDuration(ms));
 const sizeOf = (bytes?: number) => (bytes === undefined ? bytes : formatExactSize(bytes));
 const noFlag: Flag = () => [];
 
@@ -31,8 +32,12 @@ const FLAGS: Readonly<Record<keyof Stated, Flag>> = {
   exclude: (it) => valued('--exclude', it.exclude),
   minSizeBytes: (it) => valued('--min-size', it.minSizeBytes),
   maxSizeBytes: (it) => valued('--max-size', it.maxSizeBytes),
-  modifiedAfterMs: (it) => valued('--modified-after', timeOf(it.modifiedAfterMs)),
-  modifiedBeforeMs: (it) => valued('--modified-before', timeOf(it.modifiedBeforeMs)),
+  modifiedAfterMs: (it) =>
+    valued('--modified-after', ageOf(it.modifiedAfterAgeMs) ?? timeOf(it.modifiedAfterMs)),
+  modifiedBeforeMs: (it) =>
+    valued('--modified-before', ageOf(it.modifiedBeforeAgeMs) ?? timeOf(it.modifiedBeforeMs)),
+  modifiedAfterAgeMs: noFlag,
+  modifiedBeforeAgeMs: noFlag,
   snapshot: (it) => given('--snapshot', it.snapshot),
   reset: (it) => given('--reset', it.reset),
   republish: (it) => valued('--republish', it.republish),

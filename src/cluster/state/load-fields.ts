@@ -3,8 +3,9 @@
  * it, and what a later load has of it. A field of `JobSpec` without a row does not compile.
  */
 import { EVERY_PEER, selectionText, withCopiesOf } from '../../base/model/copies.ts';
-import { hasAllFiles, type LoadFilters } from '../../base/model/load-filters.ts';
+import { hasAllFiles, withDatesOnly, type LoadFilters } from '../../base/model/load-filters.ts';
 import { formatSize } from '../../base/units.ts';
+import { DECISIONS_FORMAT } from './cluster-format.ts';
 import type { RecordedSpec, SnapshotSettings } from './records/job-record.ts';
 
 /** A request, which may have left the number of its snapshots to the cluster. */
@@ -91,6 +92,9 @@ function filter(name: keyof LoadFilters): Row {
   return { gap, merge: 'apart', later: 'compared' };
 }
 
+/** The time that an age has meant decides what a job covers. */
+const AGE: Row = { gap: covered, merge: unchanged, later: 'compared' };
+
 const higherPriority: Merge = (job, { priority = 'medium' }) =>
   PRIORITY_RANKS[priority] > PRIORITY_RANKS[job.priority ?? 'medium'] ? { priority } : {};
 
@@ -115,6 +119,8 @@ const ROWS = {
   maxSizeBytes: filter('maxSizeBytes'),
   modifiedAfterMs: filter('modifiedAfterMs'),
   modifiedBeforeMs: filter('modifiedBeforeMs'),
+  modifiedAfterAgeMs: AGE,
+  modifiedBeforeAgeMs: AGE,
   metadataOnly: {
     ...NO_OPTION,
     gap: (job, asked) =>
@@ -284,6 +290,14 @@ export function settingsOf(spec: RecordedSpec): SnapshotSettings {
     ([name, { later }]) => isStored(later) && valueOf(spec, name) !== undefined,
   );
   return Object.fromEntries(stored.map(([name]) => [name, valueOf(spec, name)]));
+}
+
+/** The same in this cluster format. Before format 13, an age is stored as the date that it has meant. */
+export function storedSettingsOf(
+  { format }: { readonly format: number },
+  spec: RecordedSpec,
+): SnapshotSettings {
+  return settingsOf(format >= DECISIONS_FORMAT ? spec : withDatesOnly(spec));
 }
 
 /** The compared fields in which a load departs from the settings of a snapshot. To add a marker is no departure. */

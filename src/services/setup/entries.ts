@@ -108,7 +108,8 @@ export function scheduleEntry({ spec, everyMs, indexWithin }: ScheduleRequest): 
   const written = Object.entries(options)
     .filter(([name, value]) => value !== defaults[name] && name !== RETIRED_OPTION)
     .map(([name, value]): [string, unknown] => {
-      const field = specFieldOf(name.replace(/Bps$/, '')) ?? name;
+      const field = specFieldOf(name.replace(/(?:Bps|AgeMs)$/, '')) ?? name;
+      if (name.endsWith('AgeMs')) return [field, formatExactDuration(Number(value))];
       if (/(?:Bytes|Bps)$/.test(name)) return [field, formatExactSize(Number(value))];
       const time = new Date(name.endsWith('Ms') ? Number(value) : Number.NaN);
       return [field, time.getUTCFullYear() < 10_000 ? time.toISOString() : value];

@@ -7,6 +7,7 @@ import { invalidArgument, RingloadError, toRingloadError } from '../../base/erro
 import { RULE_FIELDS, type PathRule, type RuleChanges } from '../../base/model/path-rule.ts';
 import { formatExactSize } from '../../base/units.ts';
 import { scheduleOf } from '../../cluster/state/apply/apply-schedule.ts';
+import { withTimes } from '../../cluster/state/snapshots/directory-filters.ts';
 import { withScheduledCount } from '../../cluster/state/snapshots/snapshot-settings.ts';
 import { apply } from '../../cluster/state/apply/apply.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
@@ -253,7 +254,7 @@ class SetupPlan {
       throw invalidArgument(`segmentSize ${spec.segmentSizeBytes} ${rule}`);
     }
     const warnings = [
-      ...departureWarnings(this.#state, spec),
+      ...departureWarnings(this.#state, withTimes(this.#state, spec, atMs)),
       ...partialLoadWarnings(this.#state, spec),
       ...loweredCountWarnings(this.#state, settings.spec),
     ];

@@ -177,7 +177,7 @@ test.serial(
     await scene.load(fields);
     const first = `${ROOT}/.snapshot/${scene.ring.cluster.state.current.snapshots.get(ROOT)!.current}`;
     scene.put(2);
-    await scene.load({ ...fields, exclude: ['3'] });
+    await scene.load({ ...fields, exclude: ['3'], reset: true });
     await t.throwsAsync(scene.read(guest, `${ROOT}/3`), { code: 'ufs_not_found' });
     t.deepEqual([await scene.read(guest), await scene.read(guest, `${first}/0`)], [2, 1]);
     scene.world.ufs.current(FILE)!.bytes.fill(3);

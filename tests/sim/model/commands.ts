@@ -86,7 +86,8 @@ function loadIn(text: string): Load | undefined {
       .replace(/-(.)/g, (_, it: string) => it.toUpperCase());
     const value = quoted ?? bare ?? true;
     if (name.endsWith('clude')) fields[name] = [fields[name] ?? [], value].flat();
-    else if (name.startsWith('modified')) fields[name] = Date.parse(String(value));
+    else if (name.startsWith('modified'))
+      fields[name] = String(value).includes('-') ? Date.parse(String(value)) : value;
     else fields[name] = name.endsWith('Size') ? Number(value) : value;
   }
   return others.length > 0 ? { ...fields, paths: [path, ...others] } : { ...fields, path };
@@ -181,9 +182,10 @@ function argumentsOf({ path, paths = [], ...options }: Load): string {
     const [name] = FLAGS[field]!.flags.split(' ');
     if (field === 'skipIfExists' && !value) return '--reload';
     if (typeof value === 'boolean') return name;
-    const text = field.startsWith('modified')
-      ? new Date(value as number).toISOString()
-      : String(value);
+    const text =
+      field.startsWith('modified') && typeof value === 'number'
+        ? new Date(value as number).toISOString()
+        : String(value);
     return `${name}${field === 'fit' ? '=' : ' '}${shell`${text}`}`;
   });
   return [path ?? [], paths, flags].flat().join(' ');

@@ -7,6 +7,7 @@ import type { ruleChange } from '../../../src/contract/requests.ts';
 import type { API_ROUTES } from '../../../src/http/rest/api/openapi.ts';
 import type { ParsedBy } from '../../../src/load/job/spec/fields.ts';
 import type { SpecField } from '../../../src/load/job/spec/spec-fields.ts';
+import { WALL_ORIGIN_MS } from '../cluster/life.ts';
 import {
   INDEXES,
   LABEL,
@@ -218,6 +219,9 @@ export const FOREIGN_OPERATIONS: Readonly<Record<string, Excuse>> = {
 /** The files of the first bucket are of 2020 or 2022. */
 export const BETWEEN_FILES_MS = Date.UTC(2021, 0);
 
+const BETWEEN_FILES_AGE = `${Math.round((WALL_ORIGIN_MS - BETWEEN_FILES_MS) / 1000)}s`;
+const TIMES = [BETWEEN_FILES_MS, BETWEEN_FILES_AGE] as const;
+
 type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from' | 'hold'> | 'every';
 
 export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
@@ -239,8 +243,8 @@ export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   exclude: { values: [['*.tmp']], warning: 'filters' },
   minSize: { values: [1000], warning: 'filters', inSpec: 'minSizeBytes' },
   maxSize: { values: [2000], warning: 'filters', inSpec: 'maxSizeBytes' },
-  modifiedAfter: { values: [BETWEEN_FILES_MS], warning: 'filters', inSpec: 'modifiedAfterMs' },
-  modifiedBefore: { values: [BETWEEN_FILES_MS], warning: 'filters', inSpec: 'modifiedBeforeMs' },
+  modifiedAfter: { values: TIMES, warning: 'filters', inSpec: 'modifiedAfterMs' },
+  modifiedBefore: { values: TIMES, warning: 'filters', inSpec: 'modifiedBeforeMs' },
   priority: { values: ['high', 'high', 'low'], warning: null },
   keepDeleted: { values: [true], warning: null },
   fit: { values: [true, 8000], warning: null },

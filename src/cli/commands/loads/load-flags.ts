@@ -1,7 +1,7 @@
 /** The flag of each field of a load. A field that has none does not compile. */
 import { invalidArgument } from '../../../base/errors.ts';
 import { parseSelectors } from '../../../base/model/copies.ts';
-import { parseDurationMs } from '../../../base/units.ts';
+import { formatExactDuration, parseDurationMs } from '../../../base/units.ts';
 import type { SubmitRequest } from '../../../client/client.ts';
 import { globSource } from '../../../load/job/spec/glob.ts';
 import { JOB_LIMITS, JOB_PRIORITIES } from '../../../load/job/spec/spec.ts';
@@ -172,7 +172,7 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
   reset: {
     flags: '--reset',
     description:
-      'forget the marker and the filters of the last snapshot, which a load otherwise keeps',
+      "replace the directory's marker and filters with those of this command; without it, other filters are refused",
   },
   republish: {
     flags: '--republish <id>',
@@ -244,21 +244,15 @@ function globsOf(input: CommandInput, name: string): readonly string[] | undefin
   return globs;
 }
 
-/** Returns a date unchanged. Converts an age to a time, with the clock of this host. */
-function timeOf(input: CommandInput, name: string): number | string | undefined {
+/** A date, or an age, which the peer counts back from the time of each load. */
+function timeOf(input: CommandInput, name: string): string | undefined {
   const text = input.text(name);
   if (text === undefined || /^\d{4}-/.test(text)) return text;
   const [, year, month, day] = /^((?:19|20)\d\d)(\d\d)(\d\d)$/.exec(text) ?? [];
   if (day !== undefined) return `${String(year)}-${String(month)}-${day}`;
-  if (input.text('every') !== undefined) {
-    const reason = 'an age would stay what it is at the first run';
-    throw invalidArgument(
-      `with --every ${flagName(name)} must be a date, not '${text}': ${reason}`,
-    );
-  }
   try {
     // A number alone may be seconds or milliseconds, since 1970 or ago.
-    if (!/^\d+$/.test(text)) return Math.max(0, Date.now() - parseDurationMs(text));
+    if (!/^\d+$/.test(text)) return formatExactDuration(Math.round(parseDurationMs(text)));
   } catch {
     // The error below names the rule.
   }

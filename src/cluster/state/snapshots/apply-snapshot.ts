@@ -36,7 +36,8 @@ import {
 import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from './snapshot-ids.ts';
 import { ownerAfter, ownerOf, scheduleOfRoot } from './directory-owners.ts';
 import { snapshotCopiesOf } from '../inherited-copies.ts';
-import { settingsOf } from '../load-fields.ts';
+import { unfiltered, withAgesOnly } from '../../../base/model/load-filters.ts';
+import { settingsOf, storedSettingsOf } from '../load-fields.ts';
 import { importObstacle, keepsImportsApart, nestedImportText, withImport } from './apply-import.ts';
 
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
@@ -145,7 +146,7 @@ export function publish(
     ...snapshotCopiesOf(state, job, current),
     starts: startsDigestOf(state),
     madeBy,
-    ...(knowsDataSets(state) && { settings: settingsOf(spec) }),
+    ...(knowsDataSets(state) && { settings: storedSettingsOf(state, spec) }),
   };
   const hasSameFiles = knowsDataSets(state)
     ? current && filesOf(current) === filesOf(listed)
@@ -191,7 +192,7 @@ export function publish(
   const owner = state.format >= SHARES_FORMAT && { owner: ownerAfter(state, set, madeBy) };
   const series = next?.series ?? set?.series ?? [];
   const made = { root, current: id, ...owner, snapshots, series, ...rejectedBeside(set, listed) };
-  return withStep(withSet(withRaisedSchedule(state, job), made), root);
+  return withStep(withSet(withRefilteredSchedule(withRaisedSchedule(state, job), job), made), root);
 }
 
 /** The owner's schedule takes a higher number of snapshots from a load. Otherwise its next run would remove them. */
@@ -203,6 +204,21 @@ function withRaisedSchedule(state: ClusterState, { spec, scheduleId }: JobRecord
   if (keepSnapshots <= (schedule.spec.keepSnapshots ?? 1)) return state;
   const raised = { ...schedule, spec: { ...schedule.spec, keepSnapshots } };
   return { ...state, schedules: new Map(state.schedules).set(raised.id, raised) };
+}
+
+/** The schedule takes the filters of a load that has changed them. Otherwise its next run would change them back. */
+function withRefilteredSchedule(
+  state: ClusterState,
+  { id, spec, scheduleId }: JobRecord,
+): ClusterState {
+  const isByHand = state.format >= DECISIONS_FORMAT && scheduleId === undefined;
+  const isChange = state.jobs.get(id)?.departure?.fields.some((name) => name !== 'when');
+  const schedule = isByHand && isChange ? scheduleOfRoot(state, spec.path) : undefined;
+  if (!schedule) return state;
+  const { when: _, keepSnapshots: _count, ...filters } = withAgesOnly(settingsOf(spec));
+  const refiltered = { ...unfiltered(schedule.spec), ...filters };
+  const next = { ...schedule, spec: refiltered, revision: schedule.revision + 1 };
+  return { ...state, schedules: new Map(state.schedules).set(next.id, next) };
 }
 
 /** The snapshot with other files that a rollback returns to, if a load has only repeated the current one. */

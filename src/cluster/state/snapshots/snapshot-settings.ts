@@ -11,7 +11,7 @@ import {
   type SnapshotSettings,
 } from '../records/job-record.ts';
 import { countsFor, currentOf, type SnapshotRecord, publishedSetOf } from './snapshot-record.ts';
-import { invalidArgument } from '../../../base/errors.ts';
+import { TIME_LIMITS } from '../../../base/model/load-filters.ts';
 
 /** Of a snapshot from before cluster format 10 they are known for as long as its job is listed. */
 export function snapshotSettingsOf(
@@ -49,32 +49,6 @@ export function withScheduledCount<Spec extends Asked>(
   return { ...spec, keepSnapshots: Math.max(spec.keepSnapshots ?? 1, earlier) };
 }
 
-/**
- * A request to publish takes each filter and the marker that it omits, unless it has `reset`. They are those of the
- * newest active publication, or else of the current snapshot. The peer that takes the request asks here.
- * @throws invalid_argument
- */
-export function withRemembered<Spec extends RecordedSpec & { readonly reset?: true }>(
-  state: Pick<ClusterState, 'jobs' | 'snapshots'>,
-  asked: Spec,
-): Spec {
-  const { reset, ...own } = asked;
-  const spec = own as Spec;
-  if (reset || !spec.snapshot || spec.from) return spec;
-  const active = lineOf(state.jobs, spec).findLast((job) => job.spec.snapshot && !job.spec.from);
-  const set = publishedSetOf(state, spec.path);
-  const all = set ? [...set.snapshots, currentOf(set)] : [];
-  const made = all.findLast(({ imported }) => imported === undefined);
-  const earlier = active ? settingsOf(active.spec) : made && snapshotSettingsOf(state, made);
-  const { keepSnapshots: _, ...remembered } = earlier ?? {};
-  if (spec.ignoreNew && remembered.when !== undefined) {
-    throw invalidArgument(
-      `${spec.path} is published with the marker ${remembered.when}, which does not go with --ignore-new: add --reset to forget its marker and its filters`,
-    );
-  }
-  return { ...remembered, ...spec };
-}
-
 /** Of the newest load of the same principal there. 1 if there is none. */
 export function keptCountOf(
   state: Pick<ClusterState, 'jobs' | 'snapshots'>,
@@ -98,7 +72,11 @@ export function departureOf(
   const current = set && currentOf(set);
   const settings = current && snapshotSettingsOf(state, current);
   if (!settings || current.imported !== undefined) return undefined;
-  const fields = departedFields(spec, settings);
+  // A window that moves is no departure.
+  const moved: readonly string[] = TIME_LIMITS.filter(
+    ({ age }) => settings[age] !== undefined && settings[age] === spec[age],
+  ).map(({ time }) => time);
+  const fields = departedFields(spec, settings).filter((name) => !moved.includes(name));
   return fields.length > 0 ? { id: current.id, settings, fields } : undefined;
 }
 

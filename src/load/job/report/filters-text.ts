@@ -1,15 +1,20 @@
 /** The filters of a load in words. */
-import type { LoadFilters } from '../../../base/model/load-filters.ts';
+import { TIME_LIMITS, type LoadFilters } from '../../../base/model/load-filters.ts';
 import { formatIsoTime } from '../../../base/text/iso-time.ts';
-import { formatSize } from '../../../base/units.ts';
+import { formatExactDuration, formatSize } from '../../../base/units.ts';
 
 /** Empty if there is no filter. */
 export function filtersText(spec: LoadFilters): string {
   const { include, exclude, fileFilterRegex, minSizeBytes, maxSizeBytes } = spec;
-  const { modifiedAfterMs, modifiedBeforeMs } = spec;
-  const times = Object.entries({ after: modifiedAfterMs, before: modifiedBeforeMs }).flatMap(
-    ([word, ms]) => (ms === undefined ? [] : `${word} ${formatIsoTime(ms)}`),
-  );
+  const times = TIME_LIMITS.flatMap(({ time, age }) => {
+    const [word, atMs, ageMs] = [
+      time === 'modifiedAfterMs' ? 'after' : 'before',
+      spec[time],
+      spec[age],
+    ];
+    if (ageMs !== undefined) return `${word} ${formatExactDuration(ageMs)} ago`;
+    return atMs === undefined ? [] : `${word} ${formatIsoTime(atMs)}`;
+  });
   const globs = (all: readonly string[]): string => all.map((glob) => `'${glob}'`).join(', ');
   return [
     include && `include ${globs(include)}`,
@@ -18,8 +23,7 @@ export function filtersText(spec: LoadFilters): string {
       `the regex '${fileFilterRegex}' (it has to match a whole name)`,
     minSizeBytes !== undefined && `the minimum size of ${formatSize(minSizeBytes)}`,
     maxSizeBytes !== undefined && `the maximum size of ${formatSize(maxSizeBytes)}`,
-    (modifiedAfterMs ?? modifiedBeforeMs) !== undefined &&
-      `the limits for the time of modification (${times.join(', ')})`,
+    times.length > 0 && `the limits for the time of modification (${times.join(', ')})`,
   ]
     .filter((condition) => typeof condition === 'string')
     .join(' and ');

@@ -12,7 +12,7 @@ import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { repeatCommandOf } from '../../../cluster/state/load-command.ts';
 import type { RecordedSpec } from '../../../cluster/state/records/job-record.ts';
 import { rejectionOf } from '../../../cluster/state/snapshots/rejected-files.ts';
-import { departureOf } from '../../../cluster/state/snapshots/snapshot-settings.ts';
+import { needsReset } from '../../../cluster/state/snapshots/directory-filters.ts';
 import { REPUBLISH_REMEDY } from '../report/warnings.ts';
 import type { Listed } from './settled-listing.ts';
 
@@ -26,7 +26,8 @@ export function whyWithheld(
   const { id } = (!from && rejectionOf(state.snapshots.get(path), found)) || {};
   if (id === undefined || republish === id || republish === String(partsOfId(id).number))
     return undefined;
-  const reset = departureOf(state, spec) && { reset: true as const };
+  // This load will have ended by then.
+  const reset = needsReset({ ...state, jobs: new Map() }, spec) && { reset: true as const };
   const command = repeatCommandOf({ ...spec, ...reset, republish: id });
   return {
     code: 'files_rejected',

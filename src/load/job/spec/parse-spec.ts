@@ -75,8 +75,10 @@ export function parseJobSpec(
     when: when === undefined ? when : markerBelow(roots.path, when),
     minSizeBytes: minSize,
     maxSizeBytes: maxSize,
-    modifiedAfterMs: modifiedAfter,
-    modifiedBeforeMs: modifiedBefore,
+    modifiedAfterMs: modifiedAfter?.atMs,
+    modifiedBeforeMs: modifiedBefore?.atMs,
+    modifiedAfterAgeMs: modifiedAfter?.ageMs,
+    modifiedBeforeAgeMs: modifiedBefore?.ageMs,
     keepMs: keep,
     bandwidthBps: bandwidth,
   } as const);
@@ -195,12 +197,15 @@ function checkTogether(request: Request, given: Given): void {
   if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');
   if (given.has('index') && request.ifMissing)
     refuseIfGiven(given, 'ifMissing', 'needs path or paths, not index');
-  const {
-    minSize = 0,
-    maxSize = Infinity,
-    modifiedAfter = -1,
-    modifiedBefore = Infinity,
-  } = request;
+  const { minSize = 0, maxSize = Infinity } = request;
+  const { atMs: modifiedAfter = -1, ageMs: oldestMs = Infinity } = request.modifiedAfter ?? {};
+  const { atMs: modifiedBefore = Infinity, ageMs: youngestMs = -1 } = request.modifiedBefore ?? {};
+  if (oldestMs <= youngestMs)
+    refuseIfGiven(
+      given,
+      'modifiedAfter',
+      'must be a greater age than modifiedBefore: no file would be loaded',
+    );
   if (minSize > maxSize) {
     const rule = `minSize ${minSize} is more than maxSize ${maxSize}: no file would be loaded`;
     throw invalidArgument(rule);

@@ -56,11 +56,27 @@ const size = amount('must be a size in bytes, such as 1048576 or 1MiB', '64MiB',
   }
 }).describe('bytes, or text in powers of 1024');
 
-const time = amount(
-  'must be a time such as 2026-01-31, 2026-01-31T12:00:00Z or milliseconds since 1970',
-  '2026-01-31T12:00:00Z',
-  parseIsoTimeMs,
-).describe('milliseconds since 1970, or a date');
+const TIME_RULE =
+  'must be a time such as 2026-01-31, 2026-01-31T12:00:00Z or milliseconds since 1970, or an age such as 36h';
+
+function limitOf(given: number | string): { readonly atMs?: number; readonly ageMs?: number } {
+  const atMs = typeof given === 'number' ? given : parseIsoTimeMs(given);
+  if (atMs !== undefined) return atMs >= 0 ? { atMs } : {};
+  // A number without a unit is no age.
+  const ageMs = /[a-z]$/.test(String(given)) ? Math.round(durationOf(String(given))) : Number.NaN;
+  return Number.isSafeInteger(ageMs) ? { ageMs } : {};
+}
+
+const timeForms = [
+  z.int(TIME_RULE).min(0, 'must not be negative'),
+  text.meta({ examples: ['2026-01-31T12:00:00Z', '30d'] }),
+];
+const time = lenient(asNumber, z.union(timeForms, TIME_RULE))
+  .transform(limitOf)
+  .refine(({ atMs, ageMs }) => (atMs ?? ageMs) !== undefined, TIME_RULE)
+  .describe(
+    'milliseconds since 1970, a date, or an age. A schedule and a published directory keep the age, so their window moves',
+  );
 
 const LIST_RULE = 'must be a list of text';
 const listOf = (...examples: string[]) => z.array(z.string(LIST_RULE).meta({ examples }));
@@ -176,7 +192,7 @@ const LOAD_FIELDS = {
     ),
   when: text.optional().describe('the snapshot waits until the store has this file below the path'),
   reset: mode.describe(
-    'with `snapshot`: forgets the marker and the filters of the directory. Without it, a request takes those that it omits from the current snapshot',
+    'with `snapshot`: forgets the marker and the filters of the directory. Without it, a request takes those that it omits from the current snapshot, and one with other filters is refused',
   ),
   ignoreNew: mode.describe(
     'the snapshot leaves out the files that are added after the load begins, so a table or directory that keeps gaining files gets one; not with `when`',

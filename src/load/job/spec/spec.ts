@@ -68,6 +68,8 @@ export const jobSpec = named('JobSpec', {
   maxSizeBytes: optional(count),
   modifiedAfterMs: optional(count, "a file's time in the store must be later"),
   modifiedBeforeMs: optional(count, "a file's time in the store must be earlier"),
+  modifiedAfterAgeMs: optional(count, 'the age from which each load takes its `modifiedAfterMs`'),
+  modifiedBeforeAgeMs: optional(count, 'the same for `modifiedBeforeMs`'),
   priority: optional(choice(JOB_PRIORITIES), 'absent: medium'),
   bandwidthBps: optional(count, 'for each peer; absent: unlimited'),
   batchSize: described(count, 'the most tasks in one batch to one owner'),

@@ -109,7 +109,7 @@ test('snapshots: rights of files, of links, and of changes', async (t) => {
   t.is(await post('maker', '/v1/snapshots/rollback', {}), 200);
   await load('maker', await republishing(), 'SUCCEEDED');
   t.like((await world.snapshots(path)).at(-2), { madeBy: 'admin', owner: 'maker' });
-  const retry = `/v1/jobs/${await load('maker', { include: ['none'] }, 'FAILED')}/retry`;
+  const retry = `/v1/jobs/${await load('maker', { include: ['none'], reset: true }, 'FAILED')}/retry`;
   t.is(await statusOf(as('other').json('POST', retry)), 403);
   t.is(await statusOf(as('maker').json('POST', retry)), 200);
   t.is(await post('admin', '/v1/snapshots/remove', { all: true }), 409);

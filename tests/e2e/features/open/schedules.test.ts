@@ -48,8 +48,6 @@ test.serial('a schedule follows the store, and a run without a change needs no j
     (await cli(stage, 'doctor')).stdout,
     /WRONG .*s3:\/\/origin\/live is behind: its last run/,
   );
-  const aged = await cli(stage, 'load', path, '--every', '1s', '--modified-before', '5m');
-  t.regex(aged.stderr, /with --every --modified-before must be a date, not '5m'/);
   const metrics = await (await fetch(`${somePeer(stage).restUrl}/metrics`)).text();
   t.regex(metrics, /^ringload_schedule_behind\{.*path="s3:\/\/origin\/live"\} 1$/m);
   stage.calm();

@@ -10,12 +10,20 @@ inCampaign('snapshots: a load without a file fails, and changes nothing', async 
   const root = world.pathOf('empty');
   await world.put(['empty/a.bin'], 'one');
   const snapshot = await world.publish(root);
-  const filtered = await world.run(['load', root, '--snapshot', '--include', '.bin']);
+  const filtered = await world.run(['load', root, '--snapshot', '--reset', '--include', '.bin']);
   t.is(filtered.exitCode, 2);
   t.regex(filtered.stdout + filtered.stderr, /no snapshot of .* no file matches .* '\*\.bin'/);
   t.deepEqual(await world.snapshots(root), [snapshot]);
   t.deepEqual(await world.readAll(['empty/a.bin']), ['one']);
-  const plan = await world.run(['load', root, '--snapshot', '--include', '.bin', '--plan']);
+  const plan = await world.run([
+    'load',
+    root,
+    '--snapshot',
+    '--reset',
+    '--include',
+    '.bin',
+    '--plan',
+  ]);
   t.is(plan.exitCode, 1);
   t.regex(plan.stdout, /no snapshot of .* no file matches/);
 
@@ -52,7 +60,7 @@ inCampaign('snapshots: their end brings back no file that they have hidden', asy
   await world.put([filtered], 'two');
   await world.publish(root);
   await world.put([filtered], 'three');
-  await world.publish(root, { include: ['*.bin'] });
+  await world.publish(root, { include: ['*.bin'], reset: true });
   t.deepEqual(await world.readAll([last, filtered]), [404]);
 
   t.is((await world.run(['snapshot', 'remove', root, '--all'])).exitCode, 0);

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ReplicatedState } from '../../../../src/cluster/membership/consensus/replicated-state.ts';
 import { PREVIOUS_RELEASE } from '../../../../src/cluster/state/cluster-format.ts';
 import { OLD_RULES } from '../../../../src/compat/old-log.ts';
-import { FormatSwitch } from '../../../../src/coordination/format-switch.ts';
+import { Proposer } from '../../../../src/cluster/membership/consensus/proposer.ts';
 import { replaced } from '../../../sim/cluster/planted-bugs.ts';
 import { drawRun } from '../../../sim/model/draw.ts';
 import { play } from '../../../sim/model/play.ts';
@@ -44,8 +44,7 @@ requires(missingFor(PREVIOUS))(
       };
     })();
     t.teardown(undo);
-    for (const name of ['prepare', 'lead'] as const)
-      t.teardown(replaced(FormatSwitch.prototype, name, () => () => undefined)());
+    t.teardown(replaced(Proposer.prototype, 'useFormatIfRead', () => () => Promise.resolve())());
     for (const seed of seeds(20)) {
       await play(drawRun(seed));
       for (const [own, theirs] of differences.slice(0, 1)) t.deepEqual(own, theirs, `seed ${seed}`);

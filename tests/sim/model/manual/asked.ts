@@ -40,6 +40,19 @@ const FILTERS = [
   'modifiedBefore',
 ];
 
+/** The fields of a request whose values are those of the job's filters. */
+export function filtersOf(spec: Spec): Load {
+  const fields = FILTERS.map((it) => [it, optionOf(spec, it as keyof typeof EXACT)] as const);
+  return Object.fromEntries(fields.filter(([, value]) => value !== undefined));
+}
+
+/** As a request gives it. */
+export function optionOf(spec: Spec, option: keyof typeof EXACT): unknown {
+  const ages = { modifiedAfter: spec.modifiedAfterAgeMs, modifiedBefore: spec.modifiedBeforeAgeMs };
+  const ageMs = ages[option as keyof typeof ages];
+  return ageMs === undefined ? spec[EXACT[option]] : `${ageMs / 1000}s`;
+}
+
 const textOf = (value: unknown): string => JSON.stringify(value === false ? undefined : value);
 
 export const rootsOfSpec = ({ path, paths }: Spec): readonly string[] =>
@@ -160,9 +173,9 @@ export class Asked {
       on: !spec.on || earlier.some((it) => it['on'] ?? it['replicas'] === 'all'),
     };
     const inherited = this.#inheritable(load, spec);
-    for (const [option, field] of Object.entries(EXACT))
+    for (const option of Object.keys(EXACT) as (keyof typeof EXACT)[])
       isMet[option] = [wanted, ...(inherited.includes(option) ? earlier : [])].some(
-        (it) => textOf(it[option]) === textOf(spec[field]),
+        (it) => textOf(it[option]) === textOf(optionOf(spec, option)),
       );
     return Object.keys(isMet).filter((it) => !isMet[it]);
   }
@@ -171,7 +184,9 @@ export class Asked {
   #inheritable(load: Load, { snapshot }: Spec): string[] {
     const hasFilter = FILTERS.some((it) => load[it] !== undefined);
     if (load['ifMissing']) return !snapshot && !hasFilter ? FILTERS : [];
-    return snapshot && !load['reset'] ? [...FILTERS, 'when'].filter((it) => !(it in load)) : [];
+    const omitted = load['reset'] ? [] : [...FILTERS, 'when'].filter((it) => !(it in load));
+    // A schedule takes the filters of a later load.
+    return snapshot ? [...omitted, ...(load.every ? FILTERS : [])] : [];
   }
 
   /** A start may load plainly, or take the marker of an unfinished load. `starts.ts` judges whether it should. */

@@ -1,4 +1,5 @@
 /** Promise 3: a request that succeeds has had the effect of each of its options, and one that fails has a reason. */
+import { filtersOf } from './asked.ts';
 import { only, passes, type Held, type Model, type Pass } from './model.ts';
 import type { Disks, Job, Spec } from './reports.ts';
 import { ABSENT, filesIn, INDEXES, LABEL, mayLoad, mayRead, msOf, rootsOf } from './steps.ts';
@@ -55,7 +56,7 @@ export function checkOptions(
   } = load;
   for (const [option, value] of Object.entries(options)) {
     const { warning, inSpec = option } = model.loadOptions[option]!;
-    const has: unknown = spec[inSpec as keyof Spec];
+    const has: unknown = filtersOf(spec)[option] ?? spec[inSpec as keyof Spec];
     const { on = [] } = spec;
     const isMet =
       option === 'replicas' || option === 'on'

@@ -6,6 +6,7 @@ import { isSamePaths, rootsOfSpec } from './asked.ts';
 import { isForbidden } from './effects.ts';
 import { isKept, type Model, type Snapshot } from './model.ts';
 import { mayHaveLostSnapshot } from './named-jobs.ts';
+import { changesFilters } from './settings.ts';
 import { ABSENT, filesIn, isWithin, LABEL, mayLoad, overlaps, PEOPLE, rootsOf } from './steps.ts';
 import { SEGMENT_BYTES } from './steps.ts';
 import type { Load, Person, Request, StepOf, Which } from './steps.ts';
@@ -207,6 +208,10 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
   ];
   const nests = snapshotRoots.some((it) => it !== roots[0] && overlaps(it, roots[0]!));
   const isInPublished = snapshotRoots.some((it) => roots.some((root) => isWithin(it, root)));
+  const publishers = [
+    ...model.publishersOf(roots[0]!).filter(({ current }) => current),
+    ...active.filter(({ spec }) => spec.snapshot && spec.path === roots[0]),
+  ];
   const isKept = isSnapshot || !!load.keep;
   const isEmpty = (root: string): boolean =>
     filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
@@ -216,6 +221,7 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
       meetsOtherKind ||
       meetsOtherLayout ||
       (isSnapshot && nests) ||
+      (isSnapshot && !load['reset'] && publishers.some(({ spec }) => changesFilters(load, spec))) ||
       (!isSnapshot && !rules.isLive && isInPublished) ||
       (load.every && !isSnapshot && model.asked.hasScheduledSnapshots(roots)) ||
       (load['keepDeleted'] && roots.some((it) => rules.of(it, 'freshness') !== 'immutable')) ||

@@ -27,6 +27,8 @@ export interface Spec {
   readonly maxSizeBytes?: number | undefined;
   readonly modifiedAfterMs?: number | undefined;
   readonly modifiedBeforeMs?: number | undefined;
+  readonly modifiedAfterAgeMs?: number | undefined;
+  readonly modifiedBeforeAgeMs?: number | undefined;
 }
 
 export interface Job {

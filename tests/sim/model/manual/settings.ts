@@ -1,9 +1,11 @@
 /** Promise 3: what a load takes from the snapshots before it, and what it is told about them. */
+import { filtersOf } from './asked.ts';
 import type { Model } from './model.ts';
 import type { Spec } from './reports.ts';
 import type { Load } from './steps.ts';
 
 const DEFAULT_KEPT_COUNT = 2;
+const SUBMIT_MAX_MS = 10_000;
 const FILTERS = [
   'fileFilterRegex',
   'include',
@@ -13,6 +15,18 @@ const FILTERS = [
   'modifiedAfterMs',
   'modifiedBeforeMs',
 ] as const;
+
+/** Whether the load names a filter that the earlier one lacks, or has with another value. A date may move. */
+export function changesFilters(load: Load, earlier: Spec): boolean {
+  const had = filtersOf(earlier);
+  return Object.entries(load).some(([option, value]) => {
+    if (!/^(?:fileFilterRegex|..clude|m..Size|modified.*)$/.test(option)) return false;
+    const isDate = option.startsWith('modified') && [had[option], value].some(Number.isFinite);
+    return isDate
+      ? had[option] === undefined
+      : JSON.stringify(had[option]) !== JSON.stringify(value);
+  });
+}
 
 /** @param before the loads that have made the snapshots which the path had at the submit, oldest first */
 export function checkSettings(
@@ -57,7 +71,12 @@ export function checkSettings(
       path,
       `it lacks ${field}`,
     );
-  const differs = FILTERS.some((it) => JSON.stringify(current[it]) !== JSON.stringify(spec[it]));
+  const isChange = !load['reset'] && changesFilters(load, current);
+  model.require(!isChange, '3 only a reset changes the filters', path, JSON.stringify(load));
+  const { modifiedAfterAgeMs: ageMs, modifiedAfterMs = 0 } = spec;
+  const isMoved = ageMs === undefined || model.nowMs() - modifiedAfterMs - ageMs < SUBMIT_MAX_MS;
+  model.require(isMoved, '3 an age stays an age', path, `it means ${modifiedAfterMs}`);
+  const differs = JSON.stringify(filtersOf(current)) !== JSON.stringify(filtersOf(spec));
   model.require(
     says('was made with') === differs,
     '3 a load warns of other filters',

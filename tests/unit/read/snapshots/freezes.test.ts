@@ -93,7 +93,7 @@ test('freezes: after a start each snapshot protects exactly its segments, also w
   await story.load(spec);
   await publish();
   await publish();
-  await publish({ exclude: ['a'] });
+  await publish({ exclude: ['a'], reset: true });
   await publish({ reset: true });
   put('b', 1);
   await publish();

@@ -11,6 +11,7 @@
  * Every doubt counts as a change: the job that follows decides.
  */
 import type { PeerId } from '../../../../base/ids.ts';
+import { withAgesOnly } from '../../../../base/model/load-filters.ts';
 import { DigestSum } from '../../../../cache/digest.ts';
 import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
 import {
@@ -70,8 +71,11 @@ export async function isStillCurrent(
   const { checkpoint, id: jobId, run, term } = job;
   const { caches, state, ranges, ring } = options;
   if (job.state !== 'SUCCEEDED' || checkpoint?.epoch !== state().epoch) return false;
-  const spec = job.spec as JobSpec;
-  const isSame = sameSpec(withCopies(spec, job.ownCopies ?? spec), withCopies(asked, asked));
+  const ran = job.spec as JobSpec;
+  const [before, now] = [withCopies(ran, job.ownCopies ?? ran), withCopies(asked, asked)];
+  const isSame = sameSpec(withAgesOnly(before), withAgesOnly(now));
+  // An age means a later time by now, so the window may have other files.
+  const spec = withCopies({ ...ran, ...asked }, ran);
   if (spec.reload || spec.verify || !isSame) return false;
   // A load by hand may have published other files since.
   const set = publishedSetOf(state(), spec.path);
