@@ -205,7 +205,7 @@ function filterTexts(spec: JobStatus['spec']): string[] {
   ];
 }
 
-function filesText({ spec, counters, listingDone }: JobStatus): string {
+function filesText({ spec, counters, listingDone, newFileCount }: JobStatus): string {
   const { listedFiles, loadedFiles, skippedFiles, failedFiles, filteredFiles } = counters;
   const counts = {
     'cached already': skippedFiles,
@@ -213,7 +213,8 @@ function filesText({ spec, counters, listingDone }: JobStatus): string {
     [`left out ${leftOutText(spec)}`]: filteredFiles,
   };
   const listed = `${formatCount(listedFiles)} listed${listingDone ? '' : ' so far'}`;
-  return `${listed}: ${formatCount(loadedFiles)} loaded${countsText(counts, formatCount)}`;
+  const ignored = newFileCount ? `; ${formatCount(newFileCount)} more left out as new` : '';
+  return `${listed}: ${formatCount(loadedFiles)} loaded${countsText(counts, formatCount)}${ignored}`;
 }
 
 /** A file counts as loaded if any peer lacked it, and bytes are new only if the first peer did. */

@@ -49,6 +49,10 @@ export async function loadSummaryLines(
         'left out',
         `${plural(counters.filteredFiles, 'file')}, ${leftOutText(spec)}`,
       ],
+    status.newFileCount !== undefined && [
+      'left out',
+      `${plural(status.newFileCount, 'new file')}, by --ignore-new`,
+    ],
     isReadable && ['try it', printable(await readCommand(status, client, peerFlag))],
     ['details', shell`ringload job status ${id}` + peerFlag],
   ];

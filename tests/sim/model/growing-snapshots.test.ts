@@ -71,6 +71,31 @@ test.serial(
 );
 
 test.serial(
+  'growing snapshots: a first one has a file that is replaced meanwhile, and counts the new ones',
+  inScene(async (t, scene) => {
+    scene.store(FIRST);
+    // The first pass begins with the next full second, and meets the replaced file.
+    await scene.sleep(1000 - (scene.nowMs() % 1000));
+    const endMs = scene.nowMs() + 1200;
+    let addedCount = 0;
+    const job = await loadDuring(scene, { ignoreNew: true }, (turn) => {
+      if (scene.nowMs() < endMs) scene.store({ m: 10 + turn });
+      scene.store({ [`n${addedCount++}`]: 4 });
+    });
+    const names = Object.keys(await scene.listed());
+    t.deepEqual(
+      names.filter((it) => it in FIRST),
+      Object.keys(FIRST),
+    );
+    const lackedCount = Object.keys(FIRST).length + addedCount - names.length;
+    t.true(
+      job.newFileCount! > 0 && job.newFileCount! <= lackedCount,
+      `${job.newFileCount} of ${lackedCount}`,
+    );
+  }),
+);
+
+test.serial(
   'growing snapshots: a resumed load has the files that were added while it was stopped',
   inScene(async (t, scene) => {
     const slow = { ignoreNew: true, bandwidth: 400 };

@@ -254,6 +254,8 @@ export interface JobCheckpoint {
   readonly listWarning?: string;
   /** Only with the verdict: promises of a load that the protocols of its stores cannot keep. */
   readonly caveats?: readonly string[];
+  /** Only with the verdict: the files that `ignoreNew` has left out. Absent: none. */
+  readonly newFileCount?: number;
   /** Only with the verdict, and only if the load has selected guests, or guests alone. */
   readonly guests?: GuestTally;
 }

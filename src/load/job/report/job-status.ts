@@ -261,6 +261,7 @@ export const jobStatus = named('JobStatus', {
   ),
   storeFails: optional(flag, 'true while the load repeats a request that the store has failed'),
   storeWaitMs: optional(count, 'what is left of a wait that a store has announced'),
+  newFileCount: optional(count, 'after the end: the files that `ignoreNew` has left out, if any'),
   caveats: optional(
     listOf(text),
     'guarantees of a load that the protocols of its stores cannot give',

@@ -2,8 +2,9 @@
  * With `ignoreNew`, a pass leaves out the files that were added after it began, by the store's clock. A table's commit
  * is written after its data, so such a snapshot has no commit without its data, in whatever order they are listed.
  *
- * Stores tell times in whole seconds, so a pass begins at the next one. A later time does not show a new file if the
- * current snapshot has the name, or if that time has not come yet.
+ * Stores tell times in whole seconds, so a pass begins at the next one. A later time alone does not show a new file,
+ * because a replaced one has such a time too. So the run first lists the names, and a file is new only if that listing
+ * and the current snapshot lack it. A time that has not come yet shows nothing.
  */
 import { sleep, type Clock } from '../../../base/clock.ts';
 import { forEachAtOnce } from '../../../base/limits/work-limit.ts';
@@ -18,14 +19,15 @@ export interface NewFilesOptions {
   readonly clock: Clock;
   /** Rounded down to a second or less. */
   readonly storeTimeMs: () => Promise<number>;
-  /** Whether the current snapshot has the file. */
-  readonly isPublished: (path: string) => Promise<boolean>;
+  /** Whether the run's first listing or the current snapshot has the name. */
+  readonly isKnown: (path: string) => Promise<boolean>;
   readonly accepts: (file: UfsObject) => boolean;
 }
 
 export class NewFiles {
-  hasLeftOut = false;
-  /** A file of the current snapshot is newer than the pass, so it may refer to files that were left out. */
+  /** The paths of the new files that the listings of this pass have met. */
+  readonly leftOut = new Set<string>();
+  /** A known file is newer than the pass, so it may refer to files that were left out. */
   hasReplaced = false;
   readonly #options: NewFilesOptions;
   readonly #beginMs: number;
@@ -48,18 +50,18 @@ export class NewFiles {
   }
 
   async leaveOut(page: ListPage): Promise<ListPage> {
-    const { clock, isPublished, accepts } = this.#options;
+    const { clock, isKnown, accepts } = this.#options;
     const latestMs = clock.nowMs() + this.#offsetMs;
     const recent = page.objects.filter(
       (file) => file.mtimeMs >= this.#beginMs && file.mtimeMs <= latestMs && accepts(file),
     );
     const added = new Set<UfsObject>();
     await forEachAtOnce(recent, LOOKUPS_AT_ONCE, async (file) => {
-      if (await isPublished(file.path)) this.hasReplaced = true;
+      if (await isKnown(file.path)) this.hasReplaced = true;
       else added.add(file);
     });
     if (added.size === 0) return page;
-    this.hasLeftOut = true;
+    for (const { path } of added) this.leftOut.add(path);
     return { ...page, objects: page.objects.filter((file) => !added.has(file)) };
   }
 }

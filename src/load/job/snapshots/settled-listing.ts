@@ -18,6 +18,7 @@ import { RingloadError, toRingloadError, type WireError } from '../../../base/er
 import type { Placement } from '../../../base/model/placement.ts';
 import type { RangeMemory } from '../../../versions/ranges/range-memory.ts';
 import { addTotals, totalsOf } from '../../../versions/ranges/range-summary.ts';
+import { NameSet } from '../listing/name-set.ts';
 import { rootFinderOf } from '../listing/roots.ts';
 import type { ExpectedInventory } from '../../../cluster/state/records/job-record.ts';
 import type { SnapshotRecord } from '../../../cluster/state/snapshots/snapshot-record.ts';
@@ -74,6 +75,18 @@ export function unprovedError({ path }: JobSpec, file: string): RingloadError {
   return new RingloadError('conflict', message);
 }
 
+/** The names that the load wants of the store now. @throws RingloadError when the store cannot be listed */
+export async function listNames({ lister, accepts }: Parts): Promise<NameSet> {
+  const names = new NameSet();
+  for (let after: string | undefined, isDone = false; !isDone;) {
+    const page = await lister.next(after, PAGE_MAX_COUNT);
+    for (const file of page.objects) if (accepts(file)) names.add(file.path);
+    after = page.cursor ?? after;
+    isDone = page.done;
+  }
+  return names;
+}
+
 /** @param onAbsent is called whenever the store lacks the marker @throws RingloadError when the store fails for good */
 export async function untilMarker(parts: Parts, onAbsent: () => void): Promise<void> {
   while (!(await hasMarker(parts))) {
@@ -110,21 +123,21 @@ export async function listAgain(
 ): Promise<Settled | undefined> {
   // Before the listing too, since the instant that both listings prove lies between them.
   if (!(await hasMarker(parts))) return undefined;
-  let afterChange = parts.lastChange();
+  const lastChange = parts.lastChange();
+  const { newFiles } = parts.lister;
   const growing = pass?.names && pass;
   const wasListed = pass?.names?.matcher();
   const accepts: FileFilter = (file) => {
     if (!parts.accepts(file)) return false;
     if (!growing || wasListed?.(file)) return true;
-    afterChange = growing.number;
+    newFiles?.leftOut.add(file.path);
     return false;
   };
   const current = pass && parts.unchangedSince?.(pass.number);
   const listed =
     (current && pass.sameAs(current, whole)) ?? (await sumListing({ ...parts, accepts }));
-  const { newFiles } = parts.lister;
   if (newFiles?.hasReplaced) return undefined;
-  if (growing && newFiles?.hasLeftOut) afterChange = growing.number;
+  const afterChange = growing && newFiles?.leftOut.size ? growing.number : lastChange;
   return listed && listed.digest === whole.recordDigest && (await hasMarker(parts))
     ? { listed, afterChange }
     : undefined;

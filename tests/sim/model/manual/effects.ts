@@ -148,8 +148,7 @@ export function checkEnd(
   if (state !== 'FAILED') return;
   if (failure?.code === 'files_rejected') {
     const mayHave = (path: string, { versions }: Held): boolean =>
-      listed(path).some((it) => versions.has(passes(spec, path, it) ? it.content : ABSENT)) ||
-      (!!spec.ignoreNew && listed(path).length > 1 && versions.has(ABSENT));
+      listed(path).some((it) => versions.has(passes(spec, path, it) ? it.content : ABSENT));
     const isFound = model.rejected
       .possibleIn(spec.path)
       .some((it) => [...it.files].every(([path, held]) => mayHave(path, held)));

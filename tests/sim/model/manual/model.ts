@@ -569,12 +569,8 @@ export class Model {
     const heldOf = (path: string): Held => {
       const listed = this.bucket.since(path, pass.sinceMs);
       const versions = new Set(listed.map((it) => (passes(spec, path, it) ? it.content : ABSENT)));
-      // A changed file counts as new, unless the current snapshot has its name.
-      const mayBeNew = before?.files.get(path)?.versions.has(ABSENT) ?? true;
-      if (spec.ignoreNew && listed.length > 1 && mayBeNew) versions.add(ABSENT);
       return { versions, ...this.#fresh(pass) };
     };
-    const before = this.snapshotsOf(root).findLast(({ current }) => current);
     const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
     const undone = this.rejected.barredTo(spec).find((it) => isSurelySame(it, { pass, files }));
     this.require(!undone, '3 a rollback stays', root, `${id} has the files of ${undone?.id}`);

@@ -32,7 +32,7 @@ export async function commitVerdict(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { jobId, run, term } = context.options.start.ref;
-  const { warning, indexWithin, caveats, commits } = context.lister;
+  const { warning, indexWithin, caveats, commits, newFiles } = context.lister;
   const { spec } = context.options.start;
   const isForGuestsAlone = selectsNoMember(spec, context.placement(), effect.checkpoint.expected);
   const guests = guestsOfVerdict(context.guests?.tally, isForGuestsAlone);
@@ -46,6 +46,7 @@ export async function commitVerdict(
     ...(indexWithin && { indexWithin }),
     ...(warning !== undefined && { listWarning: warning }),
     ...(caveats.length > 0 && { caveats }),
+    ...(newFiles?.leftOut.size && { newFileCount: newFiles.leftOut.size }),
     ...(commits.size > 0 && { commits: Object.fromEntries(commits) }),
   };
   const { kind: _, ...reached } = effect;

@@ -2,9 +2,10 @@
 import { fromWireError, toRingloadError } from '../../../../base/errors.ts';
 import type { ListPage, UfsObject } from '../../../../stores/under-store.ts';
 import { directoriesOf, rootFinderOf } from '../../listing/roots.ts';
+import type { NameSet } from '../../listing/name-set.ts';
 import { RoomCheck } from '../../room/room-check.ts';
 import { lackingPage } from '../catch-up/lacking-page.ts';
-import { listAgain, untilMarker } from '../../snapshots/settled-listing.ts';
+import { listAgain, listNames, untilMarker } from '../../snapshots/settled-listing.ts';
 import { contentOptionsOf } from '../tasks/task-batch.ts';
 import { partOf } from '../tasks/unit.ts';
 import { listFailed, type Claim, type EffectContext, type EffectOf } from './effect-context.ts';
@@ -26,6 +27,8 @@ export class PassPages {
   #learned: LearnedRanges | undefined;
   /** Undefined in a pass that goes on from a checkpoint. With `ignoreNew`, a new name then causes another pass. */
   #whole: WholePass | undefined;
+  /** With `ignoreNew`: what the store had before this driver's first pass. */
+  #firstNames: NameSet | undefined;
 
   constructor(context: EffectContext) {
     this.#context = context;
@@ -87,10 +90,12 @@ export class PassPages {
     const { clock, stores, isPublished, start } = options;
     const { path } = start.spec;
     options.earlyPage?.()?.cancel();
+    const names = (this.#firstNames ??= await listNames(this.#listing()));
+    const isKnown = async (name: string) => names.has(name) || isPublished(name);
     lister.newFiles = await signals.runAbortable((signal) => {
       const ask = async () => stores.storeOf(path).timeMs?.(path, signal);
       const storeTimeMs = async () => (await attempts.insist(ask, signal)) ?? clock.wallMs();
-      return NewFiles.begin({ clock, storeTimeMs, isPublished, accepts: start.accepts }, signal);
+      return NewFiles.begin({ clock, storeTimeMs, isKnown, accepts: start.accepts }, signal);
     });
   }
 

@@ -133,6 +133,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     ...(bottleneck === 'setting' && bottlenecks && { limitingSettings: bottlenecks.settings }),
     ...(stalledMs !== undefined && { stalledMs }),
     ...(caveats.length > 0 && { caveats }),
+    ...(job.checkpoint?.newFileCount && { newFileCount: job.checkpoint.newFileCount }),
     ...(job.failure && { failure: job.failure }),
     createdAtMs: job.createdAtMs,
     ...(job.endedAtMs !== undefined && { endedAtMs: job.endedAtMs }),
