@@ -98,12 +98,22 @@ export interface CopyOptions extends OrderTaker {
   readonly keep: (files: readonly FileSegments[]) => Promise<unknown>;
 }
 
+/** Protects those of the segments that belong to snapshots. */
+export async function keepCopied(
+  { keep }: Pick<CopyOptions, 'keep'>,
+  unit: readonly OrderedRequest[],
+): Promise<void> {
+  const kept = unit.filter(({ record }) => record.space);
+  if (kept.length > 0)
+    await keep(kept.map(({ record, key }) => ({ record, indexes: [key.index] })));
+}
+
 /** Carries out the orders of repair or of a rescue on this peer. */
 export function copySegments(
   options: CopyOptions,
   orders: readonly CopyOrder[],
 ): Promise<Results<CopyResult>> {
-  const { copier, mayStore, keep, onCopied, logger } = options;
+  const { copier, mayStore, onCopied, logger } = options;
   const resultOf = ({ request: { key }, outcome }: Loaded<LoadRequest>): CopyResult => {
     if (!(outcome instanceof RingloadError)) {
       if (outcome.own && outcome.filled) onCopied();
@@ -120,9 +130,7 @@ export function copySegments(
     const wanted = unit.filter(({ record }) => mayStore(record));
     const loaded = await copier.load(wanted, signal);
     for (const { key, job } of wanted) if (job) options.endLease(key, job);
-    const kept = wanted.filter(({ record }) => record.space);
-    if (kept.length > 0)
-      await keep(kept.map(({ record, key }) => ({ record, indexes: [key.index] })));
+    await keepCopied(options, wanted);
     const results = new Map(loaded.map((end) => [end.request.at, resultOf(end)]));
     return unit.map(({ at }) => results.get(at) ?? 'failed');
   });

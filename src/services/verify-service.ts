@@ -49,7 +49,7 @@ export class VerifyService {
       const offered = records.filter(({ isDoubted }) => !isDoubted);
       const { kept } = await storeOffered(catalog, offered, jobOrder, (it) => changes.isFreed(it));
       const outdated = new Set(kept.map(({ path }) => path));
-      return records.map(({ path, isDoubted }) => !isDoubted && !outdated.has(path));
+      return records.map((it) => !it.isDoubted && !outdated.has(it.path) && !changes.isFreed(it));
     });
   }
 
@@ -66,7 +66,10 @@ export class VerifyService {
     const scope = await scopeOf(status.spec, stores, signal);
     const current = ring.ring();
     const verifier = new JobVerifier({
-      job: verifiedJobOf({ ...status, spec: this.#specOnRing(status) }, scope),
+      job: {
+        ...verifiedJobOf({ ...status, spec: this.#specOnRing(status) }, scope),
+        space: this.#spaceOf(status),
+      },
       network: {
         scan: calls.scan.askTogether,
         check: calls.verifyCheck.ask,
@@ -89,6 +92,12 @@ export class VerifyService {
       throw new RingloadError('overloaded', 'other verifications run on this peer: try later');
     }
     return this.#counted(verifier.run(signal));
+  }
+
+  /** Of the job's snapshot. Undefined: it has made none, or that is gone. */
+  #spaceOf({ id, spec }: JobStatus): string | undefined {
+    const set = this.#options.state.current.snapshots.get(spec.path);
+    return set?.snapshots.find(({ jobId }) => jobId === id)?.space;
   }
 
   /** Those whose disks are full, or were during the job. */

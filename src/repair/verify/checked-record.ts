@@ -31,7 +31,9 @@ export async function checkRecords(
   { network, placement, repair, unread, summed }: Options,
 ): Promise<void> {
   const restored = new Set<string>();
-  const byHome = groupBy(repair ? records : [], lackingHomesOf);
+  // A listing alone does not prove that a snapshot had the file: `lost-names.ts` brings such a record back.
+  const proven = records.filter(({ file, record }) => file.records.size > 0 || !record.space);
+  const byHome = groupBy(repair ? proven : [], lackingHomesOf);
   await gather([...byHome.keys()].filter(placement.isReachable), (home) =>
     sendOrders(
       (byHome.get(home) ?? []).map(({ record }) => record),

@@ -12,6 +12,8 @@
  *
  * Files whose record a later job wrote are set apart. They count only if the certificate has more files
  * than the others make up.
+ *
+ * A job whose snapshot stays is checked by the records of that snapshot, because frees and later loads change the plain ones.
  */
 import {
   copiesOf,
@@ -25,7 +27,7 @@ import { toRingloadError } from '../../base/errors.ts';
 import type { Epoch, JobId, PeerId } from '../../base/ids.ts';
 import { holdersOf, ownersWithout, type RingOwners } from '../../base/model/stand-ins.ts';
 import { isInPart } from '../../base/model/part.ts';
-import { isSameContent, type FileRecord } from '../../cache/file-catalog.ts';
+import { isSameContent, nameOf, type FileRecord } from '../../cache/file-catalog.ts';
 import { newestRecord, type JobOrder } from '../../versions/record-order.ts';
 import type { UfsObject } from '../../stores/under-store.ts';
 import {
@@ -56,6 +58,8 @@ export interface VerifiedJob extends Copies {
   readonly path: string;
   /** Roots of the job's files in the catalogues, sorted, none below another. */
   readonly roots: readonly string[];
+  /** Of the job's snapshot, if that stays. */
+  readonly space?: string | undefined;
   readonly metadataOnly: boolean;
   /** Absent: the job has loaded all segments. */
   readonly part?: number | undefined;
@@ -114,7 +118,7 @@ export class JobVerifier {
   constructor(options: VerifierOptions) {
     const { job, network, placement } = options;
     this.#options = options;
-    this.#catalogue = new MergedCatalogue(job.roots, network, placement);
+    this.#catalogue = new MergedCatalogue(namesOf(job), network, placement);
     const holders = new Set(job.verdict.holders);
     const missed = placement.members.filter((id) => placement.isOnRing(id) && !holders.has(id));
     const away = missed.filter((peer) => !placement.isReachable(peer));
@@ -153,7 +157,8 @@ export class JobVerifier {
 
   #scopeOf({ path, loadedBy }: FileRecord): FileGroup {
     const { jobOrder, job } = this.#options;
-    if (loadedBy === undefined || loadedBy === job.id) return this.#jobFiles;
+    if (job.space !== undefined || loadedBy === undefined || loadedBy === job.id)
+      return this.#jobFiles;
     const order = jobOrder(loadedBy);
     const ownOrder = jobOrder(job.id);
     if (order === undefined || ownOrder === undefined || order < ownOrder) return this.#jobFiles;
@@ -311,13 +316,20 @@ export class JobVerifier {
   /** Finds the files that the store lists, that no catalogue has, and that are older than the end of the job. */
   async *#lookForLost(signal: AbortSignal): AsyncGenerator<VerifyEvent> {
     const { job, network, placement, list } = this.#options;
-    const catalogue = new MergedCatalogue(job.roots, network, placement);
+    const catalogue = new MergedCatalogue(namesOf(job), network, placement);
     try {
       for await (const { known, object } of catalogue.beside(list(signal))) {
         if (known || !object || object.mtimeMs > job.endedAtMs || !job.accepts(object)) continue;
-        const { segmentSizeBytes, segmented, id: loadedBy } = job;
+        const { segmentSizeBytes, segmented, id: loadedBy, space } = job;
         const { hash: _, ...file } = object;
-        const record = { ...file, segmentSizeBytes, segmented, ...copiesOf(job), loadedBy };
+        const record = {
+          ...file,
+          segmentSizeBytes,
+          segmented,
+          ...copiesOf(job),
+          loadedBy,
+          ...(space && { space }),
+        };
         this.#jobFiles.fileCount += 1;
         this.#takeRecord({ path: record.path, records: new Map() }, record, this.#jobFiles);
         yield* this.#takeSegments(record, this.#jobFiles, signal);
@@ -388,6 +400,11 @@ export class JobVerifier {
     if (restCount > 0)
       this.#notes.push(`${String(restCount)} more files were loaded again by later jobs`);
   }
+}
+
+/** Those under which the catalogues have the job's records. */
+function namesOf({ roots, space }: VerifiedJob): readonly string[] {
+  return space === undefined ? roots : roots.map((path) => nameOf({ path, space }));
 }
 
 /** The certified holders if they have all copies and the owners merely lack some; else the owners. */

@@ -5,10 +5,10 @@
 import { errorText, RingloadError } from '../../base/errors.ts';
 import { segmentKeyOf, type SegmentCheck, type SegmentCache } from '../../cache/segment-cache.ts';
 import type { Restored } from './verify-network.ts';
-import { takeOrders, type OrderTaker } from '../copy-orders.ts';
+import { keepCopied, takeOrders, type CopyOptions, type OrderTaker } from '../copy-orders.ts';
 import type { CopyOrder, FileSegments, Results } from '../repair-network.ts';
 
-export interface LocalVerifierOptions extends OrderTaker {
+export interface LocalVerifierOptions extends OrderTaker, Pick<CopyOptions, 'keep'> {
   readonly cache: SegmentCache;
 }
 
@@ -37,6 +37,7 @@ export class LocalVerifier {
         meter: (from: string) => from === 'ufs' && fetched.add(at),
       }));
       const loaded = await this.#options.copier.load(requests, signal);
+      await keepCopied(this.#options, unit);
       const checks = await Promise.all(unit.map(({ key }) => this.#options.cache.check(key)));
       return checks.map((check, at): Restored => {
         const outcome = loaded[at]?.outcome;

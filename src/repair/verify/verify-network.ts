@@ -18,7 +18,7 @@ export interface VerifyNetwork {
   restore(peer: PeerId, orders: readonly CopyOrder[]): Promise<Results<Restored>>;
   /** The peers whose disks are full, or were during the job. Never rejects. */
   readonly fullPeers: () => Promise<readonly PeerId[]>;
-  /** Stores the records on `peer`. False where the peer has a newer one. @throws as above */
+  /** Stores the records on `peer`. False where the peer has a newer one, or a free covers it. @throws as above */
   restoreRecords(peer: PeerId, records: readonly FileRecord[]): Promise<Results<boolean>>;
 }
 

@@ -28,7 +28,7 @@ interface Context {
   readonly wiring: Wiring;
   readonly order: Pick<ChangeParts, 'steps' | 'laterWrites'>;
   readonly readLink: ReadLink;
-  readonly repair: Pick<RepairParts, 'risks' | 'ranges'>;
+  readonly repair: Pick<RepairParts, 'risks' | 'ranges' | 'keeper'>;
   readonly rules: RulesInForce;
   readonly reads: Pick<ReadParts, 'files' | 'checks'>;
   readonly jobs: JobParts;
@@ -140,6 +140,7 @@ export function openLoadServices(context: Context): LoadServices {
       limits,
       cache: local.cache,
       copier: local.copier,
+      keep: (files) => repair.keeper.keep(files),
       endpointOf: cluster.endpointOf,
       ring,
       calls,
