@@ -15,5 +15,6 @@ export function isBinding(
   job: { readonly state: string; readonly batch?: string },
   batch?: string,
 ): boolean {
-  return job.state === 'succeeded' ? job.batch === batch : job.state !== 'rolledBack';
+  if (job.state === 'succeeded') return batch !== undefined && job.batch === batch;
+  return job.state !== 'rolledBack';
 }

@@ -69,6 +69,7 @@ class Steward {
 
   async run(): Promise<void> {
     const { ended } = this.#tasks;
+    this.#tasks.onCommand = () => this.#cluster?.onProgram();
     let failure: string | undefined;
     try {
       this.#tasks.tell({ env: await this.#start(ended) });

@@ -10,6 +10,8 @@ export class Tasks {
   readonly plan: Promise<Plan | undefined>;
   /** A task was killed, or its command has not succeeded. */
   hasFailed = false;
+  /** Called when a task has started its command. */
+  onCommand: (() => void) | undefined;
   readonly #sockets = new Set<Socket>();
   readonly #arrived = new Map<number, Plan>();
   readonly #working = new Set<StewardLine>();
@@ -77,6 +79,7 @@ export class Tasks {
     line.onMessage = (message) => {
       if (message.plan) this.#arrive(line, message.plan);
       command = message.command;
+      if (command) this.onCommand?.();
       if (message.hasFailed) this.hasFailed = true;
       if (message.end) end(message.end === 'now');
     };

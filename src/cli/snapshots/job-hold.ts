@@ -37,9 +37,9 @@ export class JobHold {
     this.#plan = plan;
     this.#cluster = cluster;
     const digest = createHash('sha256').update(plan.place.job).digest('hex').slice(0, 12);
-    const { name = '', batch } = cluster.identity ?? {};
+    const { name = '', isBatchId } = cluster.identity ?? {};
     // A job in Slurm is called by its bare id. The hosts of a job share the hold by this name, whatever their release.
-    const called = name === batch ? name.slice(name.lastIndexOf('-') + 1) : name;
+    const called = isBatchId ? name.slice(name.lastIndexOf('-') + 1) : name;
     this.#leaseMs = Math.min(LEASE_MS.max, Math.max(LEASE_MS.min, plan.startMaxMs));
     this.attempt = {
       holder: `job ${called.slice(0, NAME_MAX_LENGTH)} (${digest})`,

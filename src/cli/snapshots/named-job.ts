@@ -38,6 +38,9 @@ interface NamedJobOptions {
 export class NamedJob {
   readonly #options: NamedJobOptions;
   readonly #taken: Taken[] = [];
+  /** Those with other files than the job's name had last. */
+  readonly #switched = new Set<Taken>();
+  #hasRun = false;
 
   constructor(options: NamedJobOptions) {
     this.#options = options;
@@ -45,8 +48,7 @@ export class NamedJob {
 
   /** `--job` asks for the same files at each start. An id of Slurm comes unasked. */
   get needsSnapshot(): boolean {
-    const { name, batch } = this.#options.identity;
-    return name !== batch;
+    return !this.#options.identity.isBatchId;
   }
 
   /** Whether an earlier start has taken what was current then. */
@@ -113,6 +115,14 @@ export class NamedJob {
     }
   }
 
+  /** The program has begun, so the next start need not be told of other files. Each later report says it again. */
+  onProgram(): void {
+    if (this.#hasRun) return;
+    this.#hasRun = true;
+    for (const taken of this.#switched)
+      this.#report(this.#options.client, taken, 'running').catch(() => undefined);
+  }
+
   /** Never rejects. */
   async leave(client: RingloadClient, hasFailed: boolean): Promise<void> {
     const { context, identity } = this.#options;
@@ -151,9 +161,12 @@ export class NamedJob {
       ...(batch !== undefined && { batch }),
       ...(attempt && { attempt }),
     });
-    const { id, root, resumed, rolledBack } = started;
+    const { id, root, resumed, earlier, rolledBack } = started;
     if (rolledBack !== undefined) {
       const text = `snapshot ${rolledBack} of ${root} was rolled back, so job ${name} now gets ${id}; its earlier checkpoints come from the rejected files`;
+      printWarnings(context.terminal, text);
+    } else if (earlier !== undefined) {
+      const text = `job ${name} has succeeded on snapshot ${earlier} of ${root}, and now gets ${id}, which has other files. To go on from checkpoints on the same files, tag a snapshot, and start with ${shell`--load ${`${path},snapshot=TAG`}`}`;
       printWarnings(context.terminal, text);
     }
     const text = resumed
@@ -162,6 +175,7 @@ export class NamedJob {
     context.terminal.message(printable(text));
     const taken = { path: root, id, choice };
     this.#taken.push(taken);
+    if (earlier !== undefined) this.#switched.add(taken);
     // It ends with the job.
     this.#renew(taken).catch(() => undefined);
     return id;
@@ -182,7 +196,8 @@ export class NamedJob {
   ): Promise<unknown> {
     const { identity, place, jobHold } = this.#options;
     const own = { name: identity.name, host: place.hostIndex, start: jobHold.start };
-    return client.snapshots.reportJob({ ...taken, ...own, outcome });
+    const hasRun = this.#hasRun && this.#switched.has(taken) && { hasRun: true as const };
+    return client.snapshots.reportJob({ ...taken, ...own, outcome, ...hasRun });
   }
 }
 

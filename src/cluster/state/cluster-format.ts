@@ -89,6 +89,7 @@ export function formatNeededBy(command: Command): number {
   if (command.kind === 'job.submit' && command.spec.republish !== undefined)
     return DECISIONS_FORMAT;
   if (command.kind === 'schedule.set' && hasAge(command.settings.spec)) return DECISIONS_FORMAT;
+  if (command.kind === 'namedJob.report' && command.hasRun) return DECISIONS_FORMAT;
   return FORMAT_OF_KIND[command.kind] ?? PREVIOUS_RELEASE.format;
 }
 

@@ -271,6 +271,8 @@ type Change =
       /** Of the snapshot that this start reads. */
       readonly id: string;
       readonly outcome: 'running' | 'failed' | 'succeeded';
+      /** Its program has begun. From format 13 on. */
+      readonly hasRun?: true;
       readonly atMs: number;
     })
   | { readonly kind: 'namedJob.expire'; readonly job: NamedJobKey; readonly seenAtMs: number }

@@ -144,6 +144,10 @@ export const namedJobStarted = named('NamedJobStarted', {
   id: described(text, 'of its snapshot'),
   root: described(path, 'the snapshot directory'),
   resumed: described(flag, 'true if an earlier start has chosen that snapshot'),
+  earlier: optional(
+    text,
+    'the snapshot with other files that this name had last, until a start reports `hasRun`',
+  ),
   rolledBack: optional(text, 'the snapshot that the job had until a rollback'),
 });
 

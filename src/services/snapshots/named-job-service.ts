@@ -3,6 +3,7 @@ import { repeat, type Timer } from '../../base/clock.ts';
 import type { NamedJobStart } from '../../cluster/state/snapshots/apply-named-job.ts';
 import type { CommandOf } from '../../cluster/state/commands.ts';
 import {
+  isOver,
   snapshotOfJob,
   type NamedJob,
   type NamedJobKey,
@@ -55,7 +56,7 @@ export class NamedJobService {
       const gone = !snapshotOfJob(snapshots.get(root), job);
       return { name, by, root, choice, id, state, gone, seenAtMs, keepMs, ...(batch && { batch }) };
     };
-    return { jobs: namedJobs.filter(isMeant).map(statusOf), stale };
+    return { jobs: namedJobs.filter((it) => isMeant(it) && !isOver(it)).map(statusOf), stale };
   }
 
   /** @throws snapshot_lost if the job's snapshot is gone */

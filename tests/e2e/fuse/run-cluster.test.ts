@@ -148,6 +148,27 @@ test('run --cluster: a named job resumes on its snapshot until it succeeds witho
   t.deepEqual(await world.holders(), []);
 });
 
+further(
+  'run --cluster: each run of a recurring job gets its snapshot, and is told once',
+  async (t) => {
+    t.timeout(300_000);
+    await using world = await open();
+    const runOf = (count: number, script = SEE) =>
+      world.run('a', [], script, { SLURM_JOB_ID: '7', SLURM_RESTART_COUNT: String(count) });
+    const TOLD = /warning: job slurm-7 has succeeded on snapshot 1-\w+ of \S+, and now gets 2-/;
+    const first = await world.publish('first');
+    t.like(await runOf(0), { code: 0, saw: first });
+    const second = await world.publish('second');
+    t.like(await runOf(0), { saw: first }, 'a later step of the same run');
+    const failed = await runOf(1, `${SEE}; exit 1`);
+    t.is(failed.saw, second);
+    t.regex(failed.logs, TOLD);
+    const resumed = await runOf(2);
+    t.like(resumed, { code: 0, saw: second });
+    t.notRegex(resumed.logs, TOLD);
+  },
+);
+
 further('run --cluster: a named job never switches in silence', async (t) => {
   t.timeout(300_000);
   await using world = await open();

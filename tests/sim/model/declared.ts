@@ -143,6 +143,7 @@ export const FIELDS: {
     choice: SENT,
     start: SENT,
     outcome: SENT,
+    hasRun: SENT,
     host: ONE_HOST,
   },
   'POST /v1/snapshots/jobs/forget': {

@@ -2,7 +2,7 @@
 import type { Chance } from '../raft/chance.ts';
 import { publications } from './draw-tags.ts';
 import type { Model } from './manual/model.ts';
-import { differ, holderOf, namedJobsOf, numberOf } from './manual/named-jobs.ts';
+import { differ, holderOf, namedJobsOf, numberOf, succeededOn } from './manual/named-jobs.ts';
 import { mayRead, NAMES, PEOPLE, type Person, type Step, type StepOf } from './manual/steps.ts';
 import { ADMIN, Refusal, type Stage } from './stage.ts';
 
@@ -61,7 +61,13 @@ export async function startJob(
   const body = { path, name: NAME, id: 'current', start };
   note();
   model.watchers.add(note);
-  const { id, root, resumed, rolledBack } = await stage
+  const {
+    id,
+    root,
+    resumed,
+    rolledBack,
+    earlier: told,
+  } = await stage
     .ask(request, 'POST /v1/snapshots/jobs/start', {}, body)
     .finally(() => model.watchers.delete(note));
   const got = model.snapshots.get(id);
@@ -72,10 +78,13 @@ export async function startJob(
     // The model may not have heard of a snapshot that is a moment old.
     const isCurrent = !resumed && (currents.has(id) || !got);
     model.require(isCurrent, '1 a new job gets the current snapshot', path, id);
-    const isTold = rolledBack === job?.id || !differ(earlier, got);
+    const isTold = !!rolledBack || !differ(earlier, got) || job?.isUnrun === true;
     model.require(isTold, '3 a start tells of the rollback of its snapshot', path, id);
   }
-  jobs.set(by, { id, root, start });
+  const last = succeededOn(model).get(by);
+  if (last?.root === root && differ(last, got))
+    model.require(told === last.id, '3 a start tells of other files than its name had', path, id);
+  jobs.set(by, { id, root, start, isUnrun: told !== undefined });
   got?.holders.add(holderOf(by));
   // A team may start a job on a snapshot of which it may read a part.
   return false;
@@ -91,8 +100,11 @@ export async function endJob(
   if (!job) return false;
   const { root: path, id, start } = job;
   if (hasSucceeded) forget(model, by);
+  const read = hasSucceeded ? model.snapshots.get(id) : undefined;
+  succeededOn(model).set(by, read);
+  job.isUnrun = false;
   const outcome = hasSucceeded ? 'succeeded' : 'failed';
-  const body = { path, name: NAME, id, choice: 'current', start, outcome };
+  const body = { path, name: NAME, id, choice: 'current', start, outcome, hasRun: true };
   await stage.ask(request, 'POST /v1/snapshots/jobs/report', {}, body);
   return false;
 }
@@ -104,6 +116,7 @@ export async function forgetJob(
 ): Promise<false> {
   const { by, path } = request;
   if (!forget(model, by)) return false;
+  succeededOn(model).delete(by);
   await stage.ask(request, 'POST /v1/snapshots/jobs/forget', {}, { name: NAME });
   const { snapshots } = await stage.ask(ADMIN, 'GET /v1/snapshots', { path });
   const holders = snapshots.flatMap((it) => it.holders);

@@ -59,8 +59,12 @@ test('run: a job has the name of --job, or else its id in Slurm', async (t) => {
     (await planOf(input({ ...write, ...values }), env)).cluster?.identity;
   const slurm = { SLURM_JOB_ID: '7', SLURM_CLUSTER_NAME: 'gpu' };
   t.is(await identityOf({}), undefined);
-  t.like(await identityOf({}, { ...slurm, SLURM_RESTART_COUNT: '2' }), { name: 'slurm-gpu-7' });
-  const own = { name: 'x', batch: 'slurm-gpu-7', resumeMs: 7_200_000 };
+  t.like(await identityOf({}, { ...slurm, SLURM_RESTART_COUNT: '2' }), {
+    name: 'slurm-gpu-7',
+    isBatchId: true,
+    batch: 'slurm-gpu-7 (restart 2)',
+  });
+  const own = { name: 'x', isBatchId: false, batch: 'slurm-gpu-7', resumeMs: 7_200_000 };
   t.deepEqual(await identityOf({ job: 'x', resumeWithin: '2h' }, slurm), own);
   await t.throwsAsync(identityOf({ job: '' }), { message: /--job .* must be a name of 1 to 200/ });
   await t.throwsAsync(identityOf({ resumeWithin: '1d' }), { message: /needs --job/ });

@@ -13,6 +13,12 @@ export function batchJobOf(env: NodeJS.ProcessEnv): string | undefined {
   return id ? ['slurm', cluster, id].filter(Boolean).join('-') : undefined;
 }
 
+/** One run of that job. A requeue begins another, and so does each turn of a recurring job. */
+export function batchRunOf(env: NodeJS.ProcessEnv): string | undefined {
+  const [job, count] = [batchJobOf(env), Number(env['SLURM_RESTART_COUNT'])];
+  return job !== undefined && count > 0 ? `${job} (restart ${count})` : job;
+}
+
 /**
  * Whether this process is a task of `srun`. Up to Slurm 25.11, a batch script inherits the variables of the step that
  * has submitted it. So the title of Slurm's own process decides. Where that is hidden, as in a container, the step's

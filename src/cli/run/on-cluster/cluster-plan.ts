@@ -14,7 +14,7 @@ import {
 } from '../../context.ts';
 import { type CommandInput, flagName } from '../../input.ts';
 import { splitLock } from '../locks.ts';
-import { batchJobOf } from '../hosts/slurm.ts';
+import { batchJobOf, batchRunOf } from '../hosts/slurm.ts';
 
 /** One `--load`. */
 export interface WantedPath {
@@ -27,7 +27,9 @@ export interface WantedPath {
 
 export interface JobIdentity {
   readonly name: string;
-  /** Its job in Slurm. */
+  /** The name is its id in Slurm, and nobody has asked for it. */
+  readonly isBatchId: boolean;
+  /** The run of its job in Slurm. */
   readonly batch: string | undefined;
   readonly resumeMs: number;
 }
@@ -156,15 +158,16 @@ export async function clusterPlanOf(
 }
 
 function identityOf(input: CommandInput, env: NodeJS.ProcessEnv): JobIdentity | undefined {
-  const batch = batchJobOf(env);
-  const [name = batch, within] = [input.text('job'), input.text('resumeWithin')];
+  const batchId = batchJobOf(env);
+  const [name = batchId, within] = [input.text('job'), input.text('resumeWithin')];
   if (name === undefined) {
     if (within === undefined) return undefined;
     throw invalidArgument('--resume-within needs --job NAME, or Slurm');
   }
   if (!isJobName(name)) throw invalidArgument(`--job ${quoted(name)} ${JOB_NAME_RULE}`);
   const resumeMs = within === undefined ? RESUME_MS.default : durationOf(within);
-  if (resumeMs >= RESUME_MS.min && resumeMs <= RESUME_MS.max) return { name, batch, resumeMs };
+  if (resumeMs >= RESUME_MS.min && resumeMs <= RESUME_MS.max)
+    return { name, isBatchId: name === batchId, batch: batchRunOf(env), resumeMs };
   throw invalidArgument(
     `--resume-within ${quoted(within ?? '')} must be a duration from 1s to 365d`,
   );

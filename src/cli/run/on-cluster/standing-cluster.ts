@@ -111,6 +111,11 @@ export class StandingCluster implements Peers {
     if (this.#options.plan.place.hostCount === 1) await this.#jobHold.leave(this.#client, false);
   }
 
+  /** The job's program has begun on this host. */
+  onProgram(): void {
+    this.#named?.onProgram();
+  }
+
   /** For each `--load`, the path at which any client reads what the mount shows. */
   async pathsOf(ids: readonly (string | undefined)[]): Promise<string[]> {
     const paths = this.#cluster.paths.map(async ({ path }, at) => {

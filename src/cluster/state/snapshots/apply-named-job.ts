@@ -3,16 +3,15 @@
  *
  * | a host starts, and its job | it gets |
  * |---|---|
- * | is unknown, or has succeeded outside this batch job | the snapshot that it asks for |
- * | was rolled back | the same, and is told so |
+ * | is unknown, was rolled back, or has succeeded outside this run of a batch job | the snapshot that it asks for |
  * | has a snapshot | that one |
  * | has lost its snapshot | an error |
  *
  * The hosts of one attempt also share a short hold (`apply-job-hold.ts`), which decides for those that are late after
  * a rollback.
  *
- * A job has succeeded when each of its hosts has, and no start is left. A new start replaces one earlier start of its
- * host, which was probably killed. If that one shows life after all, it counts again.
+ * A new start replaces the earlier ones of its host. `job-outcomes.ts` says when the job has succeeded. A start on other
+ * files than its name had last is told so, and so are the next ones, until a program has run on these files.
  *
  * All open jobs of a principal on one snapshot are one holder of it, so thousands of failed jobs use up no holds.
  * A record outlasts its hold and its snapshot, so that a late start is refused and gets no other data.
@@ -20,23 +19,25 @@
 import { isBinding } from '../../../base/model/job-names.ts';
 import { shell } from '../../../base/text/shell.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
+import { DECISIONS_FORMAT } from '../cluster-format.ts';
 import type { CommandOf } from '../commands.ts';
-import { isSameJob, snapshotOfJob } from './named-jobs.ts';
+import { isOver, isSameJob, snapshotOfJob } from './named-jobs.ts';
+import { afterReport, afterReportOfFormat12, START_MAX_COUNT } from './job-outcomes.ts';
 import { isRejectedBy } from './rejected-files.ts';
 import type { NamedJob, NamedJobKey } from './named-jobs.ts';
-import type { SnapshotHolder } from './snapshot-set.ts';
+import type { HostStart, SnapshotHolder } from './snapshot-set.ts';
 import { filesOf, resolveSnapshot } from './snapshot-ids.ts';
 import { holdForJob, withoutJobHold, type JobHoldResult } from './apply-job-hold.ts';
 import { withSet } from './apply-snapshot.ts';
 
 /** Of one principal. Beyond that, the longest silent job without a hold is forgotten. */
 export const NAMED_JOB_MAX_COUNT = 10_000;
-/** Of one job: as many as it can have hosts. */
-const START_MAX_COUNT = 2000;
 
 /** Without `id`, the host has to ask again. */
 export interface NamedJobStart extends JobHoldResult {
   readonly isResumed?: true;
+  /** The snapshot with other files that its name had last. From format 13 on. */
+  readonly earlier?: string;
   /** The snapshot that the job had until a rollback. */
   readonly rolledBack?: string;
 }
@@ -73,21 +74,29 @@ export function startNamedJob(state: ClusterState, command: Start): Applied {
   }
   const { starts = [], succeededHosts = [] } =
     bound?.state !== 'succeeded' && bound?.hostCount === hostCount ? bound : {};
-  const replaced = starts.find((it) => it.start === start) ?? starts.find((it) => it.host === host);
+  const isDecided = state.format >= DECISIONS_FORMAT;
+  const one = starts.find((it) => it.start === start) ?? starts.find((it) => it.host === host);
+  const replaced = starts.filter((it) => (isDecided ? it.host === host : it === one));
+  const files = filesOf(resolveSnapshot(set, id)?.snapshot ?? own);
+  const siblings = isDecided ? siblingsAfter(bound, command, replaced) : [];
+  const earlier = isDecided ? earlierOf(state, command, files) : undefined;
   const next: NamedJob = {
     ...key,
     id,
-    files: filesOf(resolveSnapshot(set, id)?.snapshot ?? own),
+    files,
     state: 'open',
     seenAtMs: command.atMs,
     keepMs: command.keepMs,
     hostCount,
-    starts: [...starts.filter((it) => it !== replaced), { host, start }],
+    starts: [...starts.filter((it) => !replaced.includes(it)), { host, start }],
+    ...(siblings.length > 0 && { siblings }),
+    ...(earlier && { earlier }),
     succeededHosts: succeededHosts.filter((it) => it !== host),
     ...(batch !== undefined && { batch }),
     ...(command.attempt && { holder: command.attempt.holder }),
   };
   const isSwitched =
+    !isDecided &&
     known?.state === 'rolledBack' &&
     known.files !== next.files &&
     (known.starts.length > 0 || known.batch === batch);
@@ -95,7 +104,37 @@ export function startNamedJob(state: ClusterState, command: Start): Applied {
     id,
     ...(bound && { isResumed: true }),
     ...(isSwitched && { rolledBack: known.id }),
+    ...(earlier && { earlier: earlier.id }),
+    ...(earlier?.isRolledBack && { rolledBack: earlier.id }),
   } satisfies NamedJobStart);
+}
+
+function siblingsAfter(
+  bound: NamedJob | undefined,
+  { batch, start }: Start,
+  replaced: readonly HostStart[],
+): HostStart[] {
+  if (batch === undefined || bound?.batch !== batch) return [];
+  const all = [...(bound.siblings ?? []), ...replaced];
+  return all.filter((it) => it.start !== start).slice(-START_MAX_COUNT);
+}
+
+/** The files on which a program of this name has run last, if they are other ones. */
+function earlierOf(
+  state: ClusterState,
+  { job: key, batch }: Start,
+  files: string,
+): NamedJob['earlier'] {
+  // The steps of one batch job may ask for different snapshots.
+  const isEnded = (it: NamedJob): boolean =>
+    isSameJob(it, { ...key, choice: it.choice }) && !isBinding(it, batch);
+  const known = recordOf(state, key) ?? state.namedJobs?.findLast(isEnded);
+  const last = known?.earlier ?? known;
+  if (!last || last.files === files) return undefined;
+  const isRolledBack =
+    (known?.earlier ? known.earlier.isRolledBack : known?.state === 'rolledBack') ||
+    state.snapshots.get(key.root)?.rejected?.some((it) => it.files === last.files);
+  return { id: last.id, files: last.files, ...(isRolledBack && { isRolledBack: true }) };
 }
 
 function joinAttempt(state: ClusterState, command: Start, id: string): Applied {
@@ -122,29 +161,15 @@ function anewText({ name }: NamedJobKey): string {
 }
 
 /** A sign of life of a start, or its end. One that reads another snapshot than its job changes nothing. */
-export function reportNamedJob(
-  state: ClusterState,
-  { job: key, id, host, start, outcome, atMs }: CommandOf<'namedJob.report'>,
-): Applied {
+export function reportNamedJob(state: ClusterState, report: CommandOf<'namedJob.report'>): Applied {
+  const { job: key } = report;
   const known = recordOf(state, key);
-  if (known?.id !== id) return done(state, null);
-  const own = known.starts.filter((it) => it.start === start);
-  const others = known.starts.filter((it) => it.start !== start);
-  const seen = { ...known, seenAtMs: atMs };
-  const live = known.state === 'rolledBack' ? known.state : 'open';
-  if (outcome === 'running') {
-    const starts = [...others, { host, start }].slice(-START_MAX_COUNT);
-    return done(withRecord(state, key, { ...seen, state: live, starts }), null);
-  }
-  if (outcome === 'failed')
-    return done(withRecord(state, key, { ...seen, starts: [...own, ...others] }), null);
-  const succeededHosts = [...new Set([...known.succeededHosts, host])];
-  const next = { ...seen, starts: others, succeededHosts };
-  if (others.length > 0 || succeededHosts.length < known.hostCount)
-    return done(withRecord(state, key, next), null);
-  if (known.batch === undefined) return done(withoutJob(state, key), null);
-  const ended = live === 'open' ? 'succeeded' : live;
-  return done(withRecord(state, key, { ...next, state: ended, succeededHosts: [] }), null);
+  if (known?.id !== report.id) return done(state, null);
+  const isDecided = state.format >= DECISIONS_FORMAT;
+  const next = isDecided ? afterReport(known, report) : afterReportOfFormat12(known, report);
+  const hasEnded =
+    !next || (isDecided && next.starts.length < known.starts.length && next.state === 'succeeded');
+  return done(withRecord(hasEnded ? withoutHostsHold(state, key) : state, key, next), null);
 }
 
 /** Ends the hold of a job that is silent since `seenAtMs`, or the record of one that has succeeded then. */
@@ -166,11 +191,14 @@ export function forgetNamedJob(
   return done(jobs.reduce(withoutJob, state), null);
 }
 
-/** The hold of its hosts goes too, or it would give the next job of that name the same snapshot. */
 function withoutJob(state: ClusterState, key: NamedJobKey): ClusterState {
+  return withRecord(withoutHostsHold(state, key), key, undefined);
+}
+
+/** The hold that its hosts share would give the next job of that name the same snapshot. */
+function withoutHostsHold(state: ClusterState, key: NamedJobKey): ClusterState {
   const name = recordOf(state, key)?.holder;
-  const next = name === undefined ? state : withoutJobHold(state, key.root, { name, by: key.by });
-  return withRecord(next, key, undefined);
+  return name === undefined ? state : withoutJobHold(state, key.root, { name, by: key.by });
 }
 
 /** Follows a rollback. A job that has named its snapshot keeps it. */
@@ -183,7 +211,7 @@ export function withRolledBackJobs(
   const wanted = resolveSnapshot(state.snapshots.get(root), 'current')?.snapshot;
   if (!set || !wanted || !state.namedJobs || wanted.id === set.current) return state;
   const namedJobs = state.namedJobs.map((job): NamedJob => {
-    if (job.root !== root || job.choice !== 'current') return job;
+    if (job.root !== root || job.choice !== 'current' || isOver(job)) return job;
     if (isRejectedBy(set, wanted, job)) return { ...job, state: 'rolledBack' };
     const isBack = job.state === 'rolledBack' && job.files === filesOf(wanted);
     return isBack && job.starts.length > 0 ? { ...job, state: 'open' } : job;

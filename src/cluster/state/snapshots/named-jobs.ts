@@ -22,8 +22,12 @@ export interface NamedJob extends NamedJobKey, NamedFiles {
   readonly hostCount: number;
   /** The starts that have not succeeded, and that no other has replaced. The longest silent one is first. */
   readonly starts: readonly HostStart[];
+  /** Unfinished starts that others have replaced in the same batch job, where steps may run side by side. From format 13 on. */
+  readonly siblings?: readonly HostStart[];
+  /** The other files that its name had last, until a program has run on the present ones. From format 13 on. */
+  readonly earlier?: NamedFiles & { readonly isRolledBack?: true };
   readonly succeededHosts: readonly number[];
-  /** The batch job in which it has started last. Further steps of that one get the snapshot also after a success. */
+  /** The run of a batch job in which it has started last. Further steps of that one get the snapshot also after a success. */
   readonly batch?: string;
   /** The name of the hold that the hosts of its last attempt share. */
   readonly holder?: string;
@@ -36,6 +40,11 @@ export function isSameJob(one: NamedJobKey, other: NamedJobKey): boolean {
     one.root === other.root &&
     one.choice === other.choice
   );
+}
+
+/** It binds no start. Its record only tells the next job of that name which files it had. From format 13 on. */
+export function isOver({ state, batch }: NamedJob): boolean {
+  return state === 'succeeded' && batch === undefined;
 }
 
 /** Its snapshot, or else another one with the same files. */

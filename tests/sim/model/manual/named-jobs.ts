@@ -7,6 +7,8 @@ export interface NamedJob {
   readonly id: string;
   readonly root: string;
   readonly start: string;
+  /** No program has run since its name has got other files. */
+  isUnrun: boolean;
   /** `maybe`: the model cannot tell whether a rollback has rejected its files. */
   rolledBack?: 'yes' | 'maybe' | undefined;
 }
@@ -15,6 +17,12 @@ const jobsByModel = new WeakMap<Model, Map<Person, NamedJob>>();
 
 export const namedJobsOf = (model: Model): Map<Person, NamedJob> =>
   jobsByModel.getOrInsertComputed(model, () => new Map());
+
+const successesByModel = new WeakMap<Model, Map<Person, Snapshot | undefined>>();
+
+/** The snapshot on which the principal's job has succeeded, until its next program has run. */
+export const succeededOn = (model: Model): Map<Person, Snapshot | undefined> =>
+  successesByModel.getOrInsertComputed(model, () => new Map());
 
 /** Its name among the holders of a snapshot. */
 export const holderOf = (by: Person): string => `the job of ${by}`;

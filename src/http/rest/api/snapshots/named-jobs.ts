@@ -74,7 +74,7 @@ export const NAMED_JOB_ROUTES = [
           .transform((ms) => ms ?? RESUME_MS.default)
           .describe("the hold ends so long after the job's last request: default 7d"),
         batch: omissible(text).describe(
-          'the job of a batch system that it runs in. Later steps of that one get the snapshot also after a success',
+          'the run of a batch job that it runs in. Later steps of that one get the snapshot also after a success',
         ),
         attempt: omissible(
           z.strictObject(
@@ -107,8 +107,8 @@ export const NAMED_JOB_ROUTES = [
         const message = `${job.root} was rolled back after job ${name} began, and its other hosts have yet to show that they still run`;
         throw new RingloadError('pending', message);
       }
-      const { isResumed: resumed = false, rolledBack } = started;
-      return { id: started.id, root: job.root, resumed, ...present({ rolledBack }) };
+      const { isResumed: resumed = false, earlier, rolledBack } = started;
+      return { id: started.id, root: job.root, resumed, ...present({ earlier, rolledBack }) };
     },
   }),
 
@@ -123,9 +123,13 @@ export const NAMED_JOB_ROUTES = [
       choice: text.describe('that of its start, or else the `id` that it has asked for'),
       ...ofHost,
       outcome: z.enum(['running', 'failed', 'succeeded'], OUTCOME_RULE),
+      hasRun: omissible(z.literal(true, 'must be true')).describe(
+        'its program has begun, so later starts need not get `earlier`',
+      ),
     }),
     output: { 200: json(schemas.namedJobReported, 'the cluster has noted it') },
-    run: async ({ body: { path: root, name, choice, ...own } }, call) => {
+    run: async ({ body: { path: root, name, choice, hasRun, ...fields } }, call) => {
+      const own = { ...fields, ...present({ hasRun }) };
       const job = { name, by: call.caller.name, root, choice };
       await call.attempt.once(() => call.services.namedJobs.report({ job, ...own }, call.attempt));
       return {};
