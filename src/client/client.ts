@@ -402,6 +402,11 @@ export class RingloadClient implements AsyncDisposable {
     return this.#caller.openBody(request);
   }
 
+  /** Whether another peer responds that is not cut off, as this one is. The next call goes there. Never rejects. */
+  async turnsFrom(cutOff: string): Promise<boolean> {
+    return (await this.#caller.turnFrom(cutOff)) !== undefined;
+  }
+
   /** Lets reads leave the peers that hang. */
   avoid(hung: SourceChoice<string>): void {
     this.#caller.hung = hung;

@@ -16,6 +16,7 @@ import type { Agent as HttpsAgent } from 'node:https';
 import type { Readable } from 'node:stream';
 import { urlToHttpOptions } from 'node:url';
 import { type ErrorCode, type ErrorDetails, isErrorCode, RingloadError } from '../base/errors.ts';
+import { saysCutOff } from './current-peers.ts';
 import { addressOf } from './peer-list.ts';
 import { USER_AGENT, WARNING_HEADER } from '../base/http/client-version.ts';
 import { SNAPSHOTS_HEADER } from '../base/http/snapshots-header.ts';
@@ -55,6 +56,8 @@ export interface ExchangeLimits {
   /** Longest pause between two pieces of the body. */
   readonly bodyTimeoutMs: number;
   readonly signal: AbortSignal | undefined;
+  /** Asked if the peer says that it is cut off. True: its response is dropped, and the request fails with `no_leader`. */
+  readonly hasBetterPeer?: (() => Promise<boolean>) | undefined;
 }
 
 /** A function is asked for each request. */
@@ -99,6 +102,8 @@ export class Exchanger {
    */
   async send(origin: string, request: PeerRequest, limits: ExchangeLimits): Promise<PeerReply> {
     const reply = await this.#request(origin, request, limits);
+    if (limits.hasBetterPeer && saysCutOff(reply.headers))
+      await dropIfOutdone(reply, limits.hasBetterPeer);
     if (reply.status >= 200 && reply.status < 300) return reply;
     // The status is enough if the body cannot be read.
     throw problemOf(reply, await readText('', reply.body, PROBLEM_MAX_BYTES).catch(() => ''));
@@ -178,6 +183,19 @@ export class Exchanger {
       throw transportError(origin, error, limits.signal);
     }
   }
+}
+
+/** @throws no_leader */
+async function dropIfOutdone(
+  reply: PeerReply,
+  hasBetterPeer: () => Promise<boolean>,
+): Promise<void> {
+  // Whoever reads the body later still gets an error that has come meanwhile.
+  reply.body.on('error', () => undefined);
+  if (!(await hasBetterPeer())) return;
+  discard(reply.body);
+  const message = `${addressOf(reply.origin)} is cut off, so its files may be out of date`;
+  throw new RingloadError('no_leader', message, { details: { httpStatus: reply.status } });
 }
 
 /** Sends one piece in each turn of the event loop. */
@@ -353,6 +371,7 @@ export function problemOf(reply: Omit<PeerReply, 'body'>, text: string): Ringloa
     details: {
       httpStatus: reply.status,
       ...flagsIn(problem.get('details')),
+      ...(saysCutOff(reply.headers) && { isCutOff: true }),
       ...(requestId === undefined ? {} : { requestId }),
       ...(retryAfterSeconds > 0 ? { retryAfterMs: retryAfterSeconds * 1000 } : {}),
     },

@@ -5,6 +5,8 @@
  * peer responds or the time is over. All attempts of a change have one `Idempotency-Key`. The time
  * begins anew as long as a peer says that the call waits for a rename that makes progress.
  *
+ * A read takes the response of a peer that is cut off only if no other one responds (`current-peers.ts`).
+ *
  * The first response tells the cluster. Peers of other clusters are passed over, as long as it exists.
  */
 import { setTimeout as delay } from 'node:timers/promises';
@@ -15,8 +17,11 @@ import { isRenaming } from '../base/http/renaming.ts';
 import type { Schema } from '../base/model/json-schema.ts';
 import type { ClusterView } from '../contract/values.ts';
 import { checked, MalformedResponse } from './responses.ts';
+import { CurrentPeers } from './current-peers.ts';
 import {
+  discard,
   Exchanger,
+  type ExchangeLimits,
   type PeerReply,
   type PeerRequest,
   transportError,
@@ -25,6 +30,7 @@ import {
 import {
   addressOf,
   describeFailure,
+  type Failures,
   isReplaced,
   mostUsefulFailure,
   pauseMs,
@@ -42,6 +48,14 @@ const ATTEMPT_MAX_MS = 10_000;
 const ATTEMPT_MIN_MS = 500;
 const BODY_TIMEOUT_MS = 30_000;
 const REACH_TIMEOUT_MS = 3000;
+const PROBE_TIMEOUT_MS = 2000;
+/** A peer that has failed a call in one of these ways is no better than one that is cut off. */
+const NO_RESPONSE: ReadonlySet<string> = new Set([
+  'peer_unreachable',
+  'deadline_exceeded',
+  'no_leader',
+  'other_cluster',
+]);
 /** Without a quorum, a peer waits for the silent members before it describes the cluster. */
 const VIEW_TIMEOUT_MS = 5000;
 
@@ -87,12 +101,25 @@ interface Round {
   readonly signal: AbortSignal | undefined;
 }
 
+type AttemptLimits = Pick<ExchangeLimits, 'signal' | 'hasBetterPeer'>;
+
 export class PeerCaller {
   /** By origin. Undefined: only the time of an attempt ends the wait for a peer. */
   hung: SourceChoice<string> | undefined;
   readonly #options: ClientOptions;
   readonly #peers: PeerList;
   readonly #exchanger: Exchanger;
+  readonly #current = new CurrentPeers(async (origin) => {
+    const { signal } = this.#options;
+    const limits = { headersTimeoutMs: PROBE_TIMEOUT_MS, bodyTimeoutMs: PROBE_TIMEOUT_MS, signal };
+    const { headers, body } = await this.#exchanger.send(
+      origin,
+      { method: 'GET', target: '/livez' },
+      limits,
+    );
+    discard(body);
+    return headers;
+  });
   readonly #noticed = new Set<string>();
   #closeCount = 0;
   #cluster: { readonly id: string; isGone?: true } | undefined;
@@ -118,8 +145,8 @@ export class PeerCaller {
   /** Returns the response of the best peer; its body is not read yet. */
   async openBody(given: PeerRequest): Promise<PeerReply> {
     const request = withKey(given);
-    return this.#failOver(request, {}, (origin, headersTimeoutMs, signal) => {
-      const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, signal };
+    return this.#failOver(request, {}, (origin, headersTimeoutMs, own) => {
+      const limits = { headersTimeoutMs, bodyTimeoutMs: BODY_TIMEOUT_MS, ...own };
       return this.#exchanger.send(origin, request, limits);
     });
   }
@@ -128,9 +155,9 @@ export class PeerCaller {
   async call<T>(given: PeerRequest, schema: Schema<T>, options: CallOptions = {}): Promise<T> {
     const { signal = this.#options.signal } = options;
     const request = withKey(given);
-    const sent = this.#failOver(request, options, async (origin, attemptMs, stop) => {
-      const response = await this.#withDeadline(attemptMs, stop, (limited) =>
-        this.#json(origin, request, attemptMs, limited),
+    const sent = this.#failOver(request, options, async (origin, attemptMs, own) => {
+      const response = await this.#withDeadline(attemptMs, own.signal, (limited) =>
+        this.#json(origin, request, attemptMs, limited, own.hasBetterPeer),
       ).catch((thrown: unknown) => {
         if (!toRingloadError(thrown).retryable) this.#options.onAnswer?.(origin);
         throw thrown;
@@ -171,7 +198,7 @@ export class PeerCaller {
   async #failOver<T>(
     { method }: PeerRequest,
     options: CallOptions,
-    attempt: (origin: string, timeoutMs: number, signal: AbortSignal | undefined) => Promise<T>,
+    attempt: (origin: string, timeoutMs: number, limits: AttemptLimits) => Promise<T>,
   ): Promise<T> {
     const { timeoutMs = this.#options.timeoutMs, signal = this.#options.signal } = options;
     let deadlineMs = performance.now() + timeoutMs;
@@ -189,7 +216,16 @@ export class PeerCaller {
         if (remainingMs <= 0) break;
         try {
           const attemptMs = this.#attemptMs(remainingMs) + (options.waitMs ?? 0);
-          const send = (stop = signal): Promise<T> => attempt(origin, attemptMs, stop);
+          const hasBetterPeer = async (): Promise<boolean> => {
+            const better = await this.turnFrom(origin, failures);
+            if (better !== undefined) putFirst(unasked, better);
+            return better !== undefined;
+          };
+          const send = (stop = signal): Promise<T> =>
+            attempt(origin, attemptMs, {
+              signal: stop,
+              ...(method === 'GET' && { hasBetterPeer }),
+            });
           const value = await (method === 'GET'
             ? this.#untilLeft(origin, { unasked, left, signal }, send)
             : send());
@@ -228,6 +264,19 @@ export class PeerCaller {
       if (round === 1 && hasResponse) await this.#learnFromAny();
       await pause(waitMs, signal);
     }
+  }
+
+  /**
+   * Looks for a peer that is not cut off, and prefers it from now on. Never rejects.
+   * @param failures of the call so far
+   */
+  async turnFrom(cutOff: string, failures: Failures = new Map()): Promise<string | undefined> {
+    const candidates = this.#peers
+      .order()
+      .filter((it) => !NO_RESPONSE.has(failures.get(it)?.code ?? ''));
+    const better = await this.#current.otherThan(cutOff, candidates);
+    if (better !== undefined) this.#peers.prefer(better);
+    return better;
   }
 
   /** Takes the peers out of the set. A read passes over those that are late. */
@@ -331,8 +380,9 @@ export class PeerCaller {
     request: PeerRequest,
     timeoutMs: number,
     signal = this.#options.signal,
+    hasBetterPeer?: AttemptLimits['hasBetterPeer'],
   ): Promise<unknown> {
-    const limits = { headersTimeoutMs: timeoutMs, bodyTimeoutMs: timeoutMs, signal };
+    const limits = { headersTimeoutMs: timeoutMs, bodyTimeoutMs: timeoutMs, signal, hasBetterPeer };
     return this.#exchanger.sendForJson(origin, request, limits);
   }
 
@@ -367,6 +417,12 @@ export class PeerCaller {
     const text = describeFailure(origin, error);
     this.#options.onNotice?.(`${text}; ${isLone ? 'trying again' : 'asking another peer'}`);
   }
+}
+
+function putFirst(origins: Set<string>, first: string): void {
+  const all = [first, ...origins];
+  origins.clear();
+  for (const origin of all) origins.add(origin);
 }
 
 function withKey(request: PeerRequest): PeerRequest {

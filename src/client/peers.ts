@@ -82,7 +82,8 @@ export class Peers {
         } catch (thrown) {
           failed.add(peer);
           const error = this.choice.noted(peer, thrown);
-          if (!error.retryable) throw error;
+          // A peer that is cut off may not know the version yet.
+          if (!error.retryable && !error.details['isCutOff']) throw error;
           failure ??= error;
         } finally {
           wait?.end();

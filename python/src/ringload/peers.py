@@ -15,6 +15,7 @@ from urllib.parse import urlencode, urlsplit
 import urllib3
 
 import ringload
+from ringload.cut_off import PROBE_TIMEOUT_S, CurrentPeers, is_cut_off
 from ringload.errors import RingloadError, error_of
 from ringload.patience import SLOW_DOWN, Patience
 from ringload.ring import Member, Ring
@@ -81,6 +82,7 @@ class Peers:
         self._authorities = certificates_of(file) if file else None
         self.body_max_bytes = BODY_MAX_BYTES
         self._avoided: dict[str, float] = {}
+        self._current = CurrentPeers()
         self._cluster: str | None = None
         self._ring: Ring | None = None
         self._ring_time = 0.0
@@ -160,12 +162,16 @@ class Peers:
             sent.setdefault("Content-Type", "application/json")
         failure: RingloadError | None = None
         patience, failed_count = Patience(), 0
+        is_read = method in ("GET", "HEAD") or target == "/v1/files/batch"
+        # The peers that have given this call no response, or are cut off.
+        useless: set[str] = set()
         while True:
             slow_down: RingloadError | None = None
             is_final = True
             cluster, has_member = self._cluster, False
             strangers: set[str] = set()
-            for peer in self._in_order(peers, strangers):
+            better: list[str] = []
+            for peer in _with_next(self._in_order(peers, strangers), better):
                 asked = time.monotonic()
                 try:
                     response = self._connections().request(
@@ -179,6 +185,7 @@ class Peers:
                     )
                 except urllib3.exceptions.HTTPError as error:
                     failure = self.broken(peer, error)
+                    useless.add(peer)
                     is_final = is_final and reason_of(error) is not None
                     continue
                 is_final = False
@@ -186,6 +193,14 @@ class Peers:
                 if warning := response.headers.get(WARNING_HEADER):
                     # Python shows a warning once for each place that raises it.
                     warnings.warn(warning, RuntimeWarning, stacklevel=1)
+                if is_read and is_cut_off(response):
+                    useless.add(peer)
+                    if other := self._other_than(useless, peers):
+                        response.close()
+                        self._avoided[peer] = time.monotonic() + AVOID_S
+                        failure = error_of("no_leader", f"{peer} is cut off")
+                        better.append(other)
+                        continue
                 if response.status < 300:
                     self._cluster = self._cluster or response.headers.get(CLUSTER_HEADER)
                     return peer, response
@@ -195,6 +210,8 @@ class Peers:
                     self._avoided[peer] = time.monotonic() + AVOID_S
                     continue
                 has_member = True
+                if failure.code == "no_leader":
+                    useless.add(peer)
                 if response.status not in TEMPORARY:
                     raise failure
                 elif failure.code in SLOW_DOWN:
@@ -215,6 +232,19 @@ class Peers:
             time.sleep(PAUSE_S * 2**failed_count)
         assert failure is not None
         raise failure
+
+    def _other_than(self, useless: set[str], preferred: Sequence[str]) -> str | None:
+        """A known peer that responds, and is not cut off."""
+        members = [member.url for member in self._ring.members] if self._ring else []
+        known = dict.fromkeys([*preferred, *self.given, *members])
+        headers = {CLUSTER_HEADER: self._cluster} if self._cluster else {}
+        pool = self._connections()
+        return self._current.among(
+            [peer for peer in known if peer not in useless],
+            lambda peer: pool.request(
+                "GET", f"{peer}/livez", headers=headers, timeout=PROBE_TIMEOUT_S, retries=False
+            ),
+        )
 
     def _note_wait(self, peer: str, seconds: float) -> None:
         """If all peers answer late, the store or the network is the cause."""
@@ -354,6 +384,14 @@ class Peers:
             )
             self._pool, self._pid = pool, os.getpid()
         return pool
+
+
+def _with_next(peers: Iterator[str], next_ones: list[str]) -> Iterator[str]:
+    """Each peer, and after it those that the caller has put into ``next_ones`` meanwhile."""
+    for peer in peers:
+        yield peer
+        while next_ones:
+            yield next_ones.pop()
 
 
 def _local_member(url: str, cluster: dict[str, Any]) -> tuple[str, frozenset[str] | None] | None:

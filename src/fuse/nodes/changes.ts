@@ -16,7 +16,7 @@ import { errorFields, RingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { parseFreshness } from '../../base/model/path-rule.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import { discard, linesOf } from '../../client/exchange.ts';
+import { discard, linesOf, type PeerReply } from '../../client/exchange.ts';
 import { RuleBook } from '../../cluster/state/rule-book.ts';
 import type { FileChanges } from '../../contract/values.ts';
 import type { Followers } from '../appends/followers.ts';
@@ -176,6 +176,7 @@ export class Changes {
         const changes = JSON.parse(line) as FileChanges;
         const hadNodes = table.count > 0;
         this.#take(changes);
+        if (changes.isCutOff) void this.#leaveIfOutdone(origin, body);
         // A peer that is slow from the first line on may be the only one within reach.
         if (this.isConnected && slowAmong(changes.ring).includes(new URL(origin).host))
           throw new RingloadError('overloaded', `${origin} hardly gets the CPU`);
@@ -194,6 +195,12 @@ export class Changes {
       clearTimeout(silence);
       discard(body);
     }
+  }
+
+  /** The next stream comes from a peer that is not cut off, and makes the mount look all its names up again. */
+  async #leaveIfOutdone(origin: string, body: PeerReply['body']): Promise<void> {
+    if (await this.#options.client.turnsFrom(origin))
+      body.destroy(new RingloadError('no_leader', `${origin} is cut off`));
   }
 
   #take(line: FileChanges): void {

@@ -1,22 +1,14 @@
 /** Lookups and reads of a mount at a peer that does not respond. */
 import { once } from 'node:events';
-import { createServer, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { setImmediate as soon } from 'node:timers/promises';
-import test, { type ExecutionContext } from 'ava';
+import test from 'ava';
 import { SourceChoice } from '../../../src/base/calls/source-choice.ts';
 import { discard } from '../../../src/client/exchange.ts';
 import { PeerCaller } from '../../../src/client/peer-caller.ts';
 import { ManualClock } from '../../support/memory/manual-clock.ts';
 import { silentLogger } from '../../../src/base/logger.ts';
 import { Peers } from '../../../src/client/peers.ts';
-
-async function serve(t: ExecutionContext, listener?: RequestListener) {
-  const server = createServer(listener).listen(0, '127.0.0.1');
-  t.teardown(() => server.close().closeAllConnections());
-  await once(server, 'listening');
-  return { server, origin: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
-}
+import { serve } from './serve.ts';
 
 test('hung peer: a lookup stays while probes are answered, and leaves when they are not', async (t) => {
   const [mute, other] = [await serve(t), await serve(t, (_request, response) => response.end())];

@@ -46,3 +46,33 @@ requires(NO_FUSE)(
     await folder.until('grep one "$M/a"');
   },
 );
+
+requires(NO_FUSE)('a mount leaves its cut-off peer once another one responds', async (t) => {
+  t.timeout(300_000);
+  const secret = (text: string) => ({ RINGLOAD_CLUSTER_SECRET: `${text}-secret-of-the-cluster` });
+  await using world = await SnapshotStage.open({ env: { ...DEFAULT_PATIENCE, ...secret('the') } });
+  const [first, second, stray] = world.peers;
+  const path = world.pathOf('model');
+  for (const version of ['good', 'bad']) {
+    await world.put(['model/a'], version);
+    await world.publish(path, { replicas: 3 });
+  }
+  await world.stage.cluster.waitFor(
+    async () => (await world.read(stray, 'model/a')) === 'bad',
+    'the switch',
+  );
+  await stray.stop();
+  t.is((await world.run(['snapshot', 'rollback', path], first)).exitCode, 0);
+  await Promise.all([first.kill(), second.kill()]);
+  Object.assign(stray.settings, secret('another'));
+  await stray.start();
+  await world.stage.cluster.waitFor(
+    async () => (await world.read(stray, 'model/a').catch(() => '')) === 'bad',
+    'the stray peer',
+  );
+  await using folder = await Folder.mount(`${stray.restUrl},${first.restUrl}`, path);
+  t.is(await folder.sh('cat "$M/a"'), 'bad');
+  await Promise.all([first.start(), second.start()]);
+  await folder.until('grep good "$M/a"');
+  t.is(await world.read(stray, 'model/a'), 'bad');
+});
