@@ -2,6 +2,7 @@
  * The client of a cluster: typed calls of the REST API, sent to any peer that responds
  * (`peer-caller.ts`). A change that is sent twice happens once.
  */
+import { sendWithAges } from './ages.ts';
 import type { Append } from '../base/net/append.ts';
 import type { SourceChoice } from '../base/calls/source-choice.ts';
 import type { RingloadError } from '../base/errors.ts';
@@ -136,7 +137,7 @@ export class RingloadClient implements AsyncDisposable {
 
   async submit(request: SubmitRequest): Promise<SubmitAnswer> {
     const schema = { ...jobs.jobAccepted, required: ['jobId', 'outcome'] };
-    return this.#value(call('POST /v1/jobs', schema, {}, request));
+    return sendWithAges(request, (body) => this.#value(call('POST /v1/jobs', schema, {}, body)));
   }
 
   /**
@@ -144,8 +145,10 @@ export class RingloadClient implements AsyncDisposable {
    * @param withinMs the peer responds after this time with what it has found so far: 100 ms to 5 min
    */
   async plan(request: SubmitRequest, withinMs: number, signal: AbortSignal): Promise<LoadPlan> {
-    const plan = call('POST /v1/plan', jobs.loadPlan, { within: `${withinMs}ms` }, request);
-    return this.#value(plan, { timeoutMs: withinMs + PLAN_EXTRA_MS, waitMs: withinMs, signal });
+    const options = { timeoutMs: withinMs + PLAN_EXTRA_MS, waitMs: withinMs, signal };
+    return sendWithAges(request, (body) =>
+      this.#value(call('POST /v1/plan', jobs.loadPlan, { within: `${withinMs}ms` }, body), options),
+    );
   }
 
   /** @param options.waitMs how long the peer may wait for the end of the job before it responds. Default 0. */

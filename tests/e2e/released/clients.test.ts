@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import test from 'ava';
 import type * as Package from '../../../src/index.ts';
 import { Folder, NO_FUSE, run } from '../fuse/folder.ts';
-import { Cluster } from '../../support/cluster.ts';
+import { Cluster, DEFAULT_PROGRAM } from '../../support/cluster.ts';
 import { requires } from '../../support/requires.ts';
 import { type TempFolder, tempFolder } from '../../support/temp-folder.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -193,3 +193,12 @@ requires(NO_FUSE ?? missingFor(PREVIOUS))(
     t.is((await folder.status()).counters.failedRequests, 0);
   },
 );
+
+requires(missingFor(PREVIOUS))(`a peer of ${name} loads by an age, as its date`, async (t) => {
+  const { path } = await addDirectory(`age-${name}`);
+  const program = releasedProgram(PREVIOUS);
+  await using old = await Cluster.start({ peers: 1, mounts: [path], program });
+  const load = [process.execPath, DEFAULT_PROGRAM, 'load', path, '--modified-after', '36h'];
+  const env = { RINGLOAD_PEER: old.peers[0]!.advertisedAddress };
+  t.regex(await outputOf([...load, '--snapshot'], env), /2 loaded[^]*modified after 2/);
+});
