@@ -184,7 +184,7 @@ function argumentsOf({ path, paths = [], ...options }: Load): string {
     if (typeof value === 'boolean') return name;
     const text =
       field.startsWith('modified') && typeof value === 'number'
-        ? new Date(value as number).toISOString()
+        ? new Date(value).toISOString()
         : String(value);
     return `${name}${field === 'fit' ? '=' : ' '}${shell`${text}`}`;
   });
