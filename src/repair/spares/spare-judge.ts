@@ -3,7 +3,8 @@
  *
  * Each record of the version has its own copies, and a copy has to be spare by all of them. The records are those of
  * all peers near the file, and that of a snapshot which has let go of the copy. Without any, a segment that was read
- * through has one copy, and so has a version that a check has ended. Any other loaded one waits for its record.
+ * through has one copy. So has a version that a check has ended, and one in a directory with snapshots, which
+ * lease the copies that they need. Any other loaded one waits for its record.
  *
  * A copy also stays
  * - while it is leased, and if a load has ended since its records were read, which may have asked for more copies;
@@ -123,6 +124,8 @@ export class SpareJudge {
       changesWithin(state.current.changes, [path]).some(
         (it) => it.isSeen && it.version === version,
       );
+    const hasSnapshots = ({ path }: SegmentKey): boolean =>
+      state.current.snapshots.covering(path).length > 0;
     const ownership = ({ key: { path, index } }: Suspect, layout: Layout): Ownership =>
       ownershipOf(self, ring, { path, index, segmented: layout.segmented }, layout);
     const isAlwaysOwn = (suspect: Suspect): boolean =>
@@ -153,7 +156,10 @@ export class SpareJudge {
     return withRecords(cases, records).filter((each) => {
       const { suspect, ownerships, isLoaded } = each;
       each.isUnknown = !peersNearFile(ring, suspect.key.path).every((peer) => heard.has(peer));
-      if (ownerships.length === 0 && (!isLoaded || isEnded(suspect.key)))
+      if (
+        ownerships.length === 0 &&
+        (!isLoaded || isEnded(suspect.key) || hasSnapshots(suspect.key))
+      )
         ownerships.push(ownership(suspect, READ_THROUGH));
       return mayBeStray(each);
     });
