@@ -36,7 +36,9 @@ export class Rejected {
 
   /** Those whose files the load must not publish. */
   barredTo({ path, republish }: Spec): Snapshot[] {
-    return this.#sure.filter((it) => it.root === path && !it.ids.has(republish ?? ''));
+    return this.#sure.filter(
+      (it) => it.root === path && ![it.id, ...it.ids].includes(republish ?? ''),
+    );
   }
 
   /** Those whose files may make a load of the directory fail. */
