@@ -3,8 +3,8 @@
  * version, so such a file needs a version that has its time too. There are two kinds:
  *
  * - `timed`: its store is known to keep ETags (`stores/timed-versions.ts`).
- * - `unchecked`: the file is later than its record, and no load has compared the bytes yet. Most stores give other
- *   bytes another ETag, so S3 clients get the store's own.
+ * - `unchecked`: the file is later than its record, and no load has compared the bytes yet. If the ETag has
+ *   the form of a hash, the bytes are most likely the same, so S3 clients get the store's own.
  *
  * The `-` keeps S3 clients from taking the version for an MD5.
  */
@@ -19,6 +19,8 @@ interface Versioned {
 type Kind = 'timed' | 'unchecked';
 
 const SUFFIX = /-@(timed|unchecked):(\d+)$/;
+/** Some gateways give zeros for every file that they have not written themselves. */
+const UNCHECKED_HASH = /^(?!0{32})[\da-f]{32}(?:-\d+)?-@unchecked:\d+$/;
 /** A store's listings and lookups may differ by so much. */
 const TIME_SLACK_MS = 1000;
 
@@ -34,9 +36,7 @@ export function storeVersionOf(version: string): string {
 /** The file as an S3 client gets it. */
 export function asAtStore<File extends Pick<Versioned, 'version'>>(file: File): File {
   const { version } = file;
-  return SUFFIX.exec(version)?.[1] === 'unchecked'
-    ? { ...file, version: storeVersionOf(version) }
-    : file;
+  return UNCHECKED_HASH.test(version) ? { ...file, version: storeVersionOf(version) } : file;
 }
 
 /** Whether an object with the ETag of the version and with this time is that version. 0: the store tells none. */

@@ -41,6 +41,7 @@ test('other bytes under a kept ETag reach readers, and a load makes them a new v
     await expectBytesFromCache(t, stage, files.keys);
     etags.push(await etagAtPort());
   }
-  t.is(etags[0], '"kept"');
-  t.is(new Set(etags).size, 3);
+  // So no client with If-Match joins two contents.
+  t.false(etags.includes('"kept"'));
+  t.not(etags[1], etags[3]);
 });

@@ -3,7 +3,7 @@
  * of the simulated store; a killed peer may also lose power, or die
  * between two of its next operations, or right after its next change of the store.
  */
-import { asAtStore } from '../../../src/base/model/timed-version.ts';
+import { storeVersionOf } from '../../../src/base/model/timed-version.ts';
 import { sleep } from '../../../src/base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../src/base/errors.ts';
 import { isActiveState } from '../../../src/cluster/state/records/job-record.ts';
@@ -65,9 +65,9 @@ const pathOf = (key: string): string => `${MOUNT}/${key}`;
 
 const keyOf = (path: string): string => path.slice(MOUNT.length + 1);
 
-/** The ETag and the time that an S3 client gets. */
+/** The ETag and the time that the store has given. */
 const stampOf = (file: Pick<UfsObject, 'version' | 'mtimeMs'>): string =>
-  `${asAtStore(file).version} ${file.mtimeMs}`;
+  `${storeVersionOf(file.version)} ${file.mtimeMs}`;
 
 function restart(peer: SimPeer): void {
   peer.crash(false);

@@ -8,7 +8,7 @@ import type { FleetPeer } from '../../sim/fleet/fleet-peer.ts';
 import { ROOT, Story } from './support/story.ts';
 
 const [FILE, MARKER] = [`${ROOT}/labels`, `${ROOT}/_SUCCESS`];
-const ETAG = 'kept';
+const ETAG = '9b2cf535f27731c974343645a3985328-2';
 
 /** Its lookups tell the time of the upload as metadata. */
 async function labelling(t: ExecutionContext, lagMs = 0): Promise<Story> {
