@@ -76,9 +76,9 @@ const OTHER_PROGRAMS = {
     ],
   },
   MinIO: {
-    seconds: 90,
-    programs: ['minio', 'fuse'],
-    files: ['fuse-minio', 'load-minio', 'rebuild-minio', 'under-store-minio'],
+    seconds: 120,
+    programs: ['minio', 'fuse', 'boto3', 'python-package'],
+    files: ['fuse-minio', 'load-minio', 'rebuild-minio', 'resumed-job', 'under-store-minio'],
   },
   'the test of a real bucket': {
     seconds: 150,
