@@ -216,6 +216,7 @@ const PACKAGES = {
   commander: ['cli'],
   '@peculiar/x509': ['cli/run/own-cache/authority.ts'],
   'reflect-metadata': ['cli/run/own-cache/authority.ts'],
+  '@smithy/core': ['cli/run/on-cluster/s3-settings.ts'],
 };
 
 /** The assembly of a peer. It gets the host only as a `Platform`, so it takes no value from `HOST`. */

@@ -40,11 +40,10 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     return (await send(caller, request)).snapshots.at(0);
   },
   /** Those that reads at and below the path get now. A peer of 0.9.0 tells none. */
-  shown: (path: string) =>
-    send(caller, call('GET /v1/snapshots/shown', snapshots.shownSnapshots, { path })).then(
-      (found) => found.snapshots,
-      (thrown: unknown) => ifNotFound(thrown) ?? [],
-    ),
+  shown: async (path: string) => {
+    const request = call('GET /v1/snapshots/shown', snapshots.shownSnapshots, { path });
+    return (await send(caller, request).catch(ifNotFound))?.snapshots ?? [];
+  },
   /** The training jobs that have a name. It works without a leader. */
   jobs: (input: Routes['GET /v1/snapshots/jobs']['input'] = {}) =>
     send(caller, call('GET /v1/snapshots/jobs', snapshots.namedJobList, input)),

@@ -65,7 +65,8 @@ class Snapshots:
             if upwards and self._known.isdisjoint(upwards):
                 by_store.setdefault(upwards[-1], []).append(f"{each}/")
         for group in by_store.values():
-            self._learn(os.path.commonprefix(group).rpartition("/")[0])
+            # `commonpath` would join the slashes behind the scheme.
+            self._learn(os.path.commonprefix(group).rpartition("/")[0])  # noqa: RUF071
         return directories
 
     def _learn(self, directory: str) -> None:

@@ -311,8 +311,8 @@ class RingloadFileSystem(AbstractFileSystem):  # type: ignore[misc]
         tops = (re.sub(r"/[^/]*[*?\[].*", "", each) for each in names)
         chosen = snapshots.for_trees(tops) if has_trees else snapshots.for_files(names)
         # `copy` would return this instance, which fsspec keeps for its arguments.
-        fixed = object.__new__(type(self))
-        vars(fixed).update(vars(self), peers=chosen)
+        fixed: Self = object.__new__(type(self))
+        fixed.__dict__.update(vars(self), peers=chosen)
         return fixed
 
     def cat_ranges(

@@ -5,7 +5,6 @@ import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/logger.ts';
 import { CHOICE_MAX_COUNT } from '../../base/model/snapshots/chosen-snapshots.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import { releaseHold, Renewal } from '../../fuse/hold.ts';
 import type { CliContext } from '../context.ts';
 
 export interface HeldSnapshots extends AsyncDisposable {
@@ -25,12 +24,12 @@ export async function holdShown(context: CliContext, path: string): Promise<Held
   const [chosen, others] = [shown.slice(0, CHOICE_MAX_COUNT), shown.slice(CHOICE_MAX_COUNT)];
   const holder = `${hostname()}:ringload get (${randomUUID().slice(0, 8)})`;
   const holds = chosen.map(({ root, id }) => ({ path: root, id, holder }));
-  let renewals: Renewal[] = [];
+  const { releaseHold, Renewal } = await import('../../fuse/hold.ts');
+  let isHeld = false;
   const timer = setTimeout(() => {
-    renewals = holds.map(
-      (hold) => new Renewal({ hold, client, logger: silentLogger, onLost: () => undefined }),
-    );
-    for (const renewal of renewals) void renewal.renew();
+    isHeld = holds.length > 0;
+    for (const hold of holds)
+      void new Renewal({ hold, client, logger: silentLogger, onLost: () => undefined }).renew();
   }, HOLD_AFTER_MS);
   return {
     snapshots: chosen.map(({ choice }) => choice).join(''),
@@ -44,7 +43,7 @@ export async function holdShown(context: CliContext, path: string): Promise<Held
     },
     async [Symbol.asyncDispose]() {
       clearTimeout(timer);
-      if (renewals.length === 0) return;
+      if (!isHeld) return;
       const access = await context.access();
       await Promise.all(
         holds.map((hold) => releaseHold({ ...access, tokenFile: undefined, hold })),
