@@ -84,7 +84,7 @@ export const FILE_ROUTES = [
     body: { schema: () => batchRequest, parse: parseBatchRequest },
     output: {
       200: raw(
-        'a tar archive or frames; if a file cannot be sent completely, the connection is cut',
+        'a tar archive or frames; if a file cannot be sent completely, the connection is cut. A tar archive that breaks off ends with the name of the file, and the PAX fields `RINGLOAD.error` and `RINGLOAD.message`. A frame has the length of its header (4 bytes, big-endian), the length of its file (8 bytes), the header, and the bytes. The header is JSON with `name`, and with `version` and `mtimeMs` or else `error`. Twelve zero bytes end the frames. If the connection is cut before them, ask again for the remaining files',
         TAR.type,
         FRAMES.type,
       ),
