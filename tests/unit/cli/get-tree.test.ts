@@ -35,7 +35,12 @@ test.serial('get -r: of a cluster, with --sync, --delete, links and a dead owner
     },
   });
   t.teardown(() => web.stop());
-  const cluster = await Cluster.start({ peers: 3, mounts: [mount, web.mount] });
+  // On a busy host, a check would find that the files of an emptied directory are gone.
+  const cluster = await Cluster.start({
+    peers: 3,
+    mounts: [mount, web.mount],
+    env: { RINGLOAD_UFS_CHECK_INTERVAL_MS: 3_600_000 },
+  });
   try {
     await cluster.waitForState(
       await cluster.submit({ path: `${mount}/d`, replicas: 2 }),
