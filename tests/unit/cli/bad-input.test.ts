@@ -189,10 +189,10 @@ const OWN: readonly BadInput[] = [
     says: "--range takes first-last or first-, counted from 0, not 'bytes=0-1'",
   },
   { words: ['cat', 's3://b/a', '--jason'], exitCode: 2, says: "unknown option '--jason'" },
-  ...[['-r'], []].map((flags) => ({
-    words: ['get', ...flags, 's3://b/a', 's3://models/x'],
+  ...[['s3://models/x', '-r'], ['s3://models/x'], ['s3:/models/x']].map((rest) => ({
+    words: ['get', 's3://b/a', ...rest],
     exitCode: 2,
-    says: "'s3://models/x' is not a local path, and get saves only to the local disk: to write to a store, copy at the S3 port or through a FUSE mount",
+    says: `'${rest[0]}' is not a local path, and get saves only to the local disk: to write to a store, copy at the S3 port or through a FUSE mount`,
   })),
   {
     words: ['get', 's3://b/dir/'],

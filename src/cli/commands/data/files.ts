@@ -93,7 +93,8 @@ export async function runGet(context: CliContext, input: CommandInput): Promise<
   const path = input.argument(0);
   const target = input.args[1];
   const [syncs, deletes] = [input.flag('sync'), input.flag('delete')];
-  if (target !== undefined && splitPath(target)) {
+  // Libraries for paths turn `s3://b` into `s3:/b`.
+  if (target !== undefined && splitPath(target.replace(':/', '://'))) {
     throw invalidArgument(
       `'${target}' is not a local path, and get saves only to the local disk: to write to a store, copy at the S3 port or through a FUSE mount`,
     );
