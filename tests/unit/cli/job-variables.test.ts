@@ -4,11 +4,12 @@ import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { splitJobToken } from '../../../src/auth/job-credentials.ts';
+import { jobTokenOf, splitJobToken } from '../../../src/auth/job-credentials.ts';
 import { HeaderMap } from '../../../src/base/http/header-map.ts';
 import type { ClusterId } from '../../../src/base/ids.ts';
 import { chosenPath } from '../../../src/base/model/snapshots/chosen-snapshots.ts';
 import { snapshotIdOf, snapshotPathOf } from '../../../src/base/model/snapshots/snapshot-path.ts';
+import { jobAccess } from '../../../src/cli/run/on-cluster/job-access.ts';
 import { choicesFor, jobVariables } from '../../../src/cli/run/on-cluster/job-variables.ts';
 import { leadsToPeer } from '../../../src/cli/run/on-cluster/peer-endpoints.ts';
 import { presentedIn } from '../../../src/http/rest/access/presented.ts';
@@ -174,4 +175,15 @@ test('job variables: another server is no peer, and gets no credentials', async 
   await once(server.close(), 'close');
   t.is(await leadsToPeer(url, cluster), undefined);
   t.deepEqual(seen, [undefined]);
+});
+
+test('job variables: a run inside a job cannot follow the publications of its path', async (t) => {
+  const plan = { token: jobTokenOf({ own: '', snapshots: CHOSEN }) };
+  await t.throwsAsync(
+    jobAccess(undefined as never, plan as never, ['s3://b/d'], undefined as never),
+    {
+      code: 'invalid_argument',
+      message: /^s3:\/\/b\/d cannot follow its publications here/,
+    },
+  );
 });

@@ -1,4 +1,7 @@
 /** Asks the cluster what `job-variables.ts` has to know. */
+import { splitJobToken } from '../../../auth/job-credentials.ts';
+import { invalidArgument } from '../../../base/errors.ts';
+import { chosenPath } from '../../../base/model/snapshots/chosen-snapshots.ts';
 import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { RingloadClient } from '../../../client/client.ts';
 import type { Terminal } from '../../terminal.ts';
@@ -17,6 +20,12 @@ export async function jobAccess(
   paths: readonly string[],
   terminal: Terminal,
 ): Promise<Record<string, string>> {
+  const outer = splitJobToken(token)?.snapshots;
+  const chosen = paths.find((path) => chosenPath(outer, path) !== path);
+  if (chosen !== undefined)
+    throw invalidArgument(
+      `${chosen} cannot follow its publications here, because this run is part of a job that reads one snapshot of it`,
+    );
   // In a live store the ordinary path stays live.
   const shown = paths.map(async (path) => {
     const ordinary = livePathOf(path);
