@@ -5,6 +5,7 @@ import { RingloadError } from '../base/errors.ts';
 import type { ScheduleResult } from '../cluster/state/commands.ts';
 import {
   needsReset,
+  withDirectoryFilters,
   withRemembered,
   withTimes,
 } from '../cluster/state/snapshots/directory-filters.ts';
@@ -144,10 +145,13 @@ export class ScheduleService {
     return { ...checked, indexWithin };
   }
 
-  /** It sets the schedule again. A rollback may have brought back other filters. */
+  /** It sets the schedule again. The rollback may have undone a change of the filters, which the schedule has taken. */
   #commandOf({ spec, everyMs }: ScheduleRecord): string {
-    const reset = needsReset(this.#options.state(), spec) && { reset: true as const };
-    return requestCommandOf({ ...spec, ...reset }, everyMs);
+    const state = this.#options.state();
+    return requestCommandOf(
+      needsReset(state, spec) ? withDirectoryFilters(state, spec) : spec,
+      everyMs,
+    );
   }
 
   #statusOf(schedule: ScheduleRecord): ScheduleStatus {

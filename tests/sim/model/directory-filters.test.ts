@@ -44,7 +44,7 @@ test.serial(
 );
 
 test.serial(
-  'directory filters: a schedule takes those of a reset, and keeps them through a rollback',
+  'directory filters: a schedule takes those of a reset, and resumes with those that a rollback has brought back',
   inScene(async (t, scene) => {
     scene.store({ a: 1, 'c.key': 1 });
     await schedule(scene, {});
@@ -57,7 +57,10 @@ test.serial(
     await scene.publish({ reset: true });
     await scene.ask(ADMIN, 'POST /v1/snapshots/rollback', {}, { path: ROOT });
     const { schedules } = await scene.ask(ADMIN, 'GET /v1/schedules', {});
-    t.regex(schedules[0]?.command ?? '', /^ringload load \S+ --snapshot --reset /);
+    t.regex(
+      schedules[0]?.command ?? '',
+      /^ringload load \S+ --exclude '\*\.key' --snapshot (?!--reset)/,
+    );
   }),
 );
 
@@ -71,6 +74,7 @@ test.serial(
     t.like(await scene.publish(), { state: 'SUCCEEDED', warning: undefined });
     t.is(await names(scene), 'second');
     await t.throwsAsync(scene.begin({ modifiedAfter: '1h' }), { message: /--modified-after 1h / });
+    await t.throwsAsync(scene.begin({ modifiedAfter: '2020-01-01' }), { code: 'conflict' });
 
     await scene.sleep(50_000);
     scene.store({ third: 1 });

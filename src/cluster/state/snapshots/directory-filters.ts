@@ -2,7 +2,7 @@
  * A published directory remembers its filters and its marker, and only a request with `reset` changes the filters.
  * Pure. The peer that takes the request asks here.
  *
- * A time limit moves without `reset`: a request may give it a new date, or turn its date into an age. An age is
+ * A time limit moves without `reset`: a request may replace its date by another one, or by an age. An age is
  * remembered as such, and each load counts it back from its own submit.
  */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
@@ -60,6 +60,15 @@ export function needsReset(state: State, spec: RecordedSpec): boolean {
   return lacksMarker || !isSameSelection(remembered, spec);
 }
 
+/** The load with the directory's filters and marker in place of its own. */
+export function withDirectoryFilters(state: State, spec: RecordedSpec): RecordedSpec {
+  const remembered = rememberedFor(state, spec);
+  if (!remembered) return spec;
+  const { keepSnapshots: _, ...own } = settingsOf(spec);
+  const others = Object.entries(spec).filter(([name]) => !(name in own));
+  return { ...Object.fromEntries(others), ...remembered } as RecordedSpec;
+}
+
 /** With the times that its ages mean now. Beside an active job with the same ages it has that job's, and so joins it. */
 export function withTimes<Spec extends RecordedSpec>(
   { jobs }: Pick<State, 'jobs'>,
@@ -108,7 +117,7 @@ function joinedGlobs(remembered: LoadFilters, asked: LoadFilters): LoadFilters {
 function isSameSelection(before: LoadFilters, after: LoadFilters): boolean {
   const isKept = (limit: (typeof TIME_LIMITS)[number]): boolean => {
     const [was, is] = [before[limit.age], after[limit.age]];
-    return hasLimit(before, limit) === hasLimit(after, limit) && (was ?? is) === (is ?? was);
+    return hasLimit(before, limit) === hasLimit(after, limit) && (was ?? is) === is;
   };
   const [one, other] = [timeless(before), timeless(after)];
   return TIME_LIMITS.every(isKept) && hasAllFiles(one, other) && hasAllFiles(other, one);
