@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from ringload.chosen import Snapshots
 from ringload.fs import RingloadFileSystem
 from ringload.torch import FileDataset, FileStream
 
@@ -47,6 +48,7 @@ def names_of(count: int) -> list[str]:
 def make(monkeypatch: pytest.MonkeyPatch) -> Make:
     def made(count: int = 5, kind: Any = FileDataset) -> Any:
         monkeypatch.setattr(RingloadFileSystem, "find", lambda *_: names_of(count))
+        monkeypatch.setattr(Snapshots, "_learn", lambda *_: None)
         return kind("s3://b/d", peer=PEER)
 
     return made

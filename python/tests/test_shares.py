@@ -2,6 +2,7 @@ import pickle
 
 import pytest
 
+from ringload.chosen import Snapshots
 from ringload.packed_paths import PackedPaths
 from ringload.shares import share_of
 from ringload.torch import FileStream
@@ -19,7 +20,10 @@ def test_ranks_share_the_files_of_an_epoch() -> None:
     assert list(share_of(0, 0, 2, seed=1)) == []
 
 
-def test_the_order_and_the_digest_are_those_of_saved_states() -> None:
+def test_the_order_and_the_digest_are_those_of_saved_states(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(Snapshots, "_learn", lambda *_: None)
     assert list(share_of(1000, 1, 125, seed=7, epoch=2)) == [723, 990, 62, 31, 359, 164, 580, 356]
     state = FileStream(["b/a", "s3://b/ü"], peer="http://127.0.0.1:1").state_dict()
     assert state["files"] == "2 with the digest f3e7c679c250981a"
