@@ -34,14 +34,20 @@ export interface Principal {
 
 /** @param snapshots empty: it has chosen none */
 export function withSnapshots(principal: Principal, snapshots: string): Principal {
-  return snapshots === '' ? principal : { ...principal, snapshots };
+  if (snapshots === '') return principal;
+  const chosen = { ...principal, snapshots };
+  if (isAnyone(principal)) withoutToken.add(chosen);
+  return chosen;
 }
 
 /** Everybody, as long as nobody has to present a token. */
 export const ANYONE: Principal = { name: ANYONE_NAME, role: 'admin' };
 
-export function isAnyone({ name, role }: Principal): boolean {
-  return name === ANYONE.name && role === ANYONE.role;
+const withoutToken = new WeakSet([ANYONE]);
+
+/** An admin of the access file may have the same name. */
+export function isAnyone(principal: Principal): boolean {
+  return withoutToken.has(principal);
 }
 
 /** A caller without a valid token, where one is wanted. */
