@@ -180,6 +180,7 @@ declare(
       every: '1h',
       snapshot: true,
       exclude: ['*.tmp'],
+      reset: true,
     });
     await waitFor(
       async () =>
