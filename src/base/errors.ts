@@ -34,7 +34,7 @@ export const ERROR_TABLE = {
     409,
     1,
     false,
-    'a load has found exactly the files that a rollback has rejected',
+    'a load or a promotion would publish exactly the files that a rollback has rejected',
   ),
   payload_too_large: t(413, 2, false, 'the body or a field is over its limit'),
   range_not_satisfiable: t(416, 2, false, 'the byte range lies outside the file'),

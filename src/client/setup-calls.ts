@@ -51,6 +51,9 @@ export const snapshotCalls = (caller: PeerCaller) => ({
   reportJob: sender(caller, 'POST /v1/snapshots/jobs/report', snapshots.namedJobReported),
   forgetJob: sender(caller, 'POST /v1/snapshots/jobs/forget', snapshots.namedJobsForgotten),
   rollBack: sender(caller, 'POST /v1/snapshots/rollback', snapshots.snapshot),
+  /** It first looks for every file of the snapshot. */
+  promote: (body: Routes['POST /v1/snapshots/promote']['body']) =>
+    send(caller, call('POST /v1/snapshots/promote', snapshots.snapshot, {}, body), LONG),
   handOver: sender(caller, 'POST /v1/snapshots/hand-over', snapshots.snapshot),
   /** Resolves with the ids. @param onEndedTags gets the tags that have ended with these snapshots, if any have */
   remove: async (

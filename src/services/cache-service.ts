@@ -276,7 +276,7 @@ export class CacheService {
       .touching(path)
       .filter(({ root }) => evenPinned && isAtOrBelow(path, root))
       .flatMap(({ root, snapshots }) =>
-        snapshots.flatMap(namedTagsOf).map((tag) => ({ root, ...tag })),
+        snapshots.flatMap(namedTagsOf).map(({ name, by }) => ({ root, name, by })),
       );
     let number = 0;
     const files = await attempt.responding(counted, async (it) => {

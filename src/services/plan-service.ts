@@ -1,5 +1,5 @@
 /** Plans loads, on any peer. Every peer tells what is in its own caches. */
-import { publishedSetOf } from '../cluster/state/snapshots/snapshot-record.ts';
+import { hasStaged, publishedSetOf } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Random } from '../base/random.ts';
@@ -37,7 +37,7 @@ import { shownFiles } from '../read/snapshots/shown-files.ts';
 import type { LimitsOf } from '../base/model/principal-limits.ts';
 import type { LockFiles } from '../load/job/snapshots/lock-files.ts';
 import { planImport } from '../load/job/snapshots/lock-plan.ts';
-import { whyWithheld } from '../load/job/snapshots/withheld-files.ts';
+import { withheldWarning } from '../load/job/snapshots/withheld-files.ts';
 import { requireLockable } from '../load/job/snapshots/lock-file.ts';
 
 export interface PlanServiceOptions
@@ -108,7 +108,9 @@ export class PlanService {
         files && {
           snapshot: set.current,
           pages: shownFiles(files, set, isLive),
-          ...(set.rejected && { whyWithheld: (found) => whyWithheld(state(), load, found) }),
+          ...((set.rejected ?? load.tag ?? hasStaged(set)) && {
+            whyWithheld: (found) => withheldWarning(state(), load, found),
+          }),
         };
       const plan = await this.#planOf(load, ms, signal, shown);
       const refusal = this.#refusalOfLimit(load, keepMs, plan.counters);

@@ -22,7 +22,7 @@ import { inLiveOf } from '../cluster/state/snapshots/published.ts';
 import { withScheduledCount } from '../cluster/state/snapshots/snapshot-settings.ts';
 import { catchUp, untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
 import { rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
-import { snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
+import { foundStagedBy, snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
 import { NO_CLIENT } from '../write/once/attempt.ts';
 import type { CheckedListing } from '../load/job/leader/checked-listing.ts';
 import type { ScheduleRequest, ScheduleStatus } from '../contract/values.ts';
@@ -159,6 +159,8 @@ export class ScheduleService {
     const { state, rules } = this.#options;
     const [warning] = spec.snapshot ? [] : hiddenWarnings(spec as JobSpec, state(), rules.live);
     const isInSnapshot = (path: string): boolean => !!snapshotSetAt(state(), path);
+    const job = jobId && state().jobs.get(jobId);
+    const stagedId = job && foundStagedBy(state(), job);
     return {
       id,
       spec: spec as JobSpec,
@@ -170,6 +172,7 @@ export class ScheduleService {
       ...(warning !== undefined && { warning }),
       ...(warning !== undefined && rootsOf(spec).every(isInSnapshot) && { frozen: true }),
       ...(jobId !== undefined && { jobId }),
+      ...(stagedId !== undefined && { stagedId }),
       ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),
       ...(lastRun?.failure && { failure: lastRun.failure }),
       ...(lastSuccess && {

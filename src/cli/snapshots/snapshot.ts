@@ -1,6 +1,7 @@
-/** `snapshot list`, `tag`, `untag`, `rollback`, `hand-over` and `remove`, and what other commands say of lost snapshots. */
+/** `snapshot list`, `tag`, `untag`, `promote`, `rollback`, `hand-over` and `remove`, and what other commands say of lost snapshots. */
 import { cited, shell } from '../../base/text/shell.ts';
 import { invalidArgument, toRingloadError } from '../../base/errors.ts';
+import { parseSelectors, selectionText } from '../../base/model/copies.ts';
 import type { RingloadClient } from '../../client/client.ts';
 import { resumeAdviceOf } from '../../findings/schedule-checks.ts';
 import type { EndedTag } from '../../retention/cache-report.ts';
@@ -28,10 +29,10 @@ export async function runSnapshotList(context: CliContext, input: CommandInput):
   const client = await context.connect();
   const list = await client.snapshots.list(path, input.flag('check'), true);
   const { snapshots, stale } = list;
-  const hasTags = snapshots.some(({ tags, pinned }) => tags ?? pinned);
+  const hasTags = snapshots.some(({ tags, formerTags, pinned }) => tags ?? formerTags ?? pinned);
   const hasMakers = snapshots.some(({ madeBy }) => isNamed(madeBy));
   const rows = snapshots.map((each) => [
-    `${each.id}${each.current ? ' (current)' : ''}${each.imported ? ' (import)' : ''}`,
+    `${each.id}${each.current ? ' (current)' : ''}${each.imported ? ' (import)' : ''}${each.staged ? ' (staged)' : ''}`,
     formatTime(each.createdAtMs).replace(/\.\d+Z$/, 'Z'),
     formatCount(each.fileCount),
     formatSize(each.bytes),
@@ -99,19 +100,55 @@ function ownerLines(snapshots: readonly SnapshotStatus[]): string[] {
   );
 }
 
-function tagsText({ tags = [], pinned }: SnapshotStatus): string {
+function tagsText({ tags = [], formerTags = [], pinned }: SnapshotStatus): string {
+  const textOf = ({ name, on }: (typeof tags)[number]): string =>
+    on ? `${name} on ${on.join(' or ')}` : name;
+  const formers = formerTags.map((it) => `(was ${textOf(it)})`);
   return (
-    printable([...tags.map(({ name }) => name), ...(pinned ? ['(pinned)'] : [])].join(', ')) || '-'
+    printable([...tags.map(textOf), ...formers, ...(pinned ? ['(pinned)'] : [])].join(', ')) || '-'
   );
 }
 
 export async function runSnapshotTag(context: CliContext, input: CommandInput): Promise<number> {
   const tag = input.argument(1);
   const [path, , id] = oneSnapshotArguments(input, 2);
+  const on = placesOf(input);
   const client = await context.connect();
-  const snapshot = await client.snapshots.tag({ path, tag, ...(id !== undefined && { id }) });
+  const snapshot = await client.snapshots.tag({
+    path,
+    tag,
+    ...(id !== undefined && { id }),
+    ...(input.flag('move') && { move: true }),
+    ...(on && { on }),
+  });
+  const places = snapshot.tags?.find(({ name }) => name === tag)?.on;
+  const where = places ? ` on ${selectionText(places)}` : '';
   await context.print(snapshot, () => [
-    `the tag ${tag} keeps snapshot ${snapshot.id}: ${printable(snapshot.path)}`,
+    `the tag ${tag} keeps snapshot ${snapshot.id}${where}: ${printable(snapshot.path)}`,
+  ]);
+  return 0;
+}
+
+/** Undefined: the tag keeps the places that it has. */
+function placesOf(input: CommandInput): string[] | undefined {
+  const given = input.list('on');
+  if (given.length === 0) return input.flag('unplace') ? [] : undefined;
+  if (input.flag('unplace')) throw invalidArgument('--on and --unplace cannot be used together');
+  return [...parseSelectors('--on', given)];
+}
+
+export async function runSnapshotPromote(
+  context: CliContext,
+  input: CommandInput,
+): Promise<number> {
+  const [path, id] = oneSnapshotArguments(input, 1);
+  if (id === undefined) throw invalidArgument('name the snapshot to promote, by its id or a tag');
+  const republish = input.text('republish');
+  const client = await context.connect();
+  const request = { path, id, ...(republish !== undefined && { republish }) };
+  const snapshot = await client.snapshots.promote(request);
+  await context.print(snapshot, () => [
+    `the current snapshot of ${printable(snapshot.root)} is ${snapshot.id}; running jobs keep the snapshot that they have`,
   ]);
   return 0;
 }

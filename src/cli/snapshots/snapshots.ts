@@ -7,7 +7,7 @@ const ID = { name: '[id]', description: 'id of a snapshot, its number, or a tag'
 export const snapshot: CommandSpec = {
   name: 'snapshot',
   summary:
-    'versions of a whole directory, made by load --snapshot: list, tag, diff, rollback, hand-over, remove',
+    'versions of a whole directory, made by load --snapshot: list, tag, promote, diff, rollback, hand-over, remove',
   examples: [
     { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its versioned path' },
     { line: 'snapshot rollback s3://bucket/data', does: 'switch back to the previous snapshot' },
@@ -35,11 +35,30 @@ export const snapshot: CommandSpec = {
           line: 'snapshot tag s3://bucket/data baseline 7',
           does: 'the one whose id begins with 7-',
         },
+        { line: 'snapshot tag s3://bucket/model prod v2 --move', does: 'move prod to where v2 is' },
+        { line: 'snapshot tag s3://bucket/model prod --on role=serve', does: 'give prod a place' },
       ],
       arguments: [
         PATH,
         { name: '<tag>', description: 'a name that begins with a letter' },
-        { ...ID, description: `${ID.description}; default: the current snapshot` },
+        {
+          ...ID,
+          description: `${ID.description}; default: the current snapshot, or that of a tag which only gets other places`,
+        },
+      ],
+      options: [
+        {
+          flags: '--move',
+          description:
+            'move the tag in one step, as its maker or an admin; it also keeps the snapshot that it leaves',
+        },
+        {
+          flags: '--on <label=value>',
+          description:
+            "guests with this label keep the tag's snapshot, also after a move; replaces its places (repeatable)",
+          repeatable: true,
+        },
+        { flags: '--unplace', description: "remove the tag's places" },
       ],
       run: async (context, input) => (await import('./snapshot.ts')).runSnapshotTag(context, input),
     },
@@ -52,6 +71,24 @@ export const snapshot: CommandSpec = {
       arguments: [PATH, { name: '<tag>', description: 'a tag of that path' }],
       run: async (context, input) =>
         (await import('./snapshot.ts')).runSnapshotUntag(context, input),
+    },
+    {
+      name: 'promote',
+      summary:
+        'publish a staged snapshot; schedules and running jobs go on, and a rollback undoes it',
+      examples: [
+        { line: 'snapshot promote s3://bucket/model v2', does: 'the one with the tag v2' },
+      ],
+      arguments: [PATH, ID],
+      options: [
+        {
+          flags: '--republish <id>',
+          description:
+            'publish the files of this snapshot again, although a rollback has rejected them',
+        },
+      ],
+      run: async (context, input) =>
+        (await import('./snapshot.ts')).runSnapshotPromote(context, input),
     },
     {
       name: 'diff',

@@ -105,8 +105,9 @@ function jobFields(status: JobStatus, hasDetails: boolean): (Field | false)[] {
   ];
 }
 
-export function snapshotField({ snapshotId }: JobStatus): Field | false {
-  return snapshotId !== undefined && ['snapshot', printable(snapshotId)];
+export function snapshotField({ snapshotId, stagedId }: JobStatus): Field | false {
+  const staged = stagedId === undefined ? '' : ' (staged)';
+  return snapshotId !== undefined && ['snapshot', printable(snapshotId) + staged];
 }
 
 function inflightField(status: JobStatus): Field | false {

@@ -54,6 +54,11 @@ export async function loadSummaryLines(
       `${plural(status.newFileCount, 'new file')}, by --ignore-new`,
     ],
     isReadable && ['try it', printable(await readCommand(status, client, peerFlag))],
+    !!spec.stage &&
+      status.stagedId !== undefined && [
+        'publish it',
+        printable(shell`ringload snapshot promote ${spec.path} ${status.stagedId}` + peerFlag),
+      ],
     ['details', shell`ringload job status ${id}` + peerFlag],
   ];
   return [headline(status, files), ...fieldLines(fields).map((line) => `  ${line}`)];
@@ -111,8 +116,9 @@ async function readCommand(
   peerFlag: string,
 ): Promise<string> {
   const { path, index, snapshot } = status.spec;
-  if (snapshot && !isOfHub(path))
-    return `ringload run --cluster${peerFlag} ${shell`--load ${path}`} --mount data -- ls data`;
+  const chosen = status.stagedId === undefined ? path : `${path},snapshot=${status.stagedId}`;
+  if (snapshot && (!isOfHub(path) || chosen !== path))
+    return `ringload run --cluster${peerFlag} ${shell`--load ${chosen}`} --mount data -- ls data`;
   // Why ignored: the load has succeeded, and Ringload's own command needs no address.
   const usual = await usualReadCommand(status, client).catch(() => undefined);
   return usual ?? shell`ringload get -r ${index ? 'PATH' : path} DIRECTORY` + peerFlag;

@@ -61,6 +61,9 @@ export const DECISIONS_FORMAT = 13;
 /** The first format in which a version can have the time of its file. */
 export const TIMED_FORMAT = 13;
 
+/** The first format with staged snapshots, and with tags that move and have places. */
+const STAGES_FORMAT = 13;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
@@ -82,7 +85,10 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 }
 
 /** The kinds of commands that the previous release does not know. */
-const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = { 'mount.time': TIMED_FORMAT };
+const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
+  'mount.time': TIMED_FORMAT,
+  'snapshot.promote': STAGES_FORMAT,
+};
 
 /** The format that the cluster has to use before the command may be written to the log. */
 export function formatNeededBy(command: Command): number {
@@ -90,6 +96,8 @@ export function formatNeededBy(command: Command): number {
     return DECISIONS_FORMAT;
   if (command.kind === 'schedule.set' && hasAge(command.settings.spec)) return DECISIONS_FORMAT;
   if (command.kind === 'namedJob.report' && command.hasRun) return DECISIONS_FORMAT;
+  if (command.kind === 'job.submit' && command.spec.tag !== undefined) return STAGES_FORMAT;
+  if (command.kind === 'snapshot.tag' && (command.move ?? command.on)) return STAGES_FORMAT;
   return FORMAT_OF_KIND[command.kind] ?? PREVIOUS_RELEASE.format;
 }
 

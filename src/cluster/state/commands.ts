@@ -217,6 +217,17 @@ type Change =
       readonly atMs: number;
       readonly step?: string;
     }
+  /** From format 13 on. */
+  | {
+      readonly kind: 'snapshot.promote';
+      readonly root: string;
+      readonly id: string;
+      /** The principal, who has to own the directory. Admins leave it out. */
+      readonly asOwner?: string;
+      /** As in a load. */
+      readonly republish?: string;
+      readonly step?: string;
+    }
   /** Without `id`: all snapshots of the root, and what would make more. `force`: also held ones. */
   | {
       readonly kind: 'snapshot.remove';
@@ -282,7 +293,13 @@ type Change =
       readonly root: string;
       readonly id: string;
       readonly name: string;
+      /** The maker of the tag, also if an admin moves or places it. */
       readonly by: string;
+      /** The tag may come from another snapshot. This and the next two are from format 13 on. */
+      readonly move?: true;
+      /** Replaces the places of the tag. */
+      readonly on?: readonly string[];
+      readonly step?: string;
     }
   | {
       readonly kind: 'snapshot.handOver';
@@ -370,8 +387,10 @@ type Change =
 
 export type CommandOf<Kind extends Command['kind']> = Extract<Command, { kind: Kind }>;
 
-/** The commands that may change what a root shows. */
-export type StepCommand = CommandOf<'job.finish' | 'snapshot.rollback' | 'snapshot.remove'>;
+/** The commands that may change what a root shows, or what a tag means. */
+export type StepCommand = CommandOf<
+  'job.finish' | 'snapshot.rollback' | 'snapshot.promote' | 'snapshot.remove' | 'snapshot.tag'
+>;
 
 export type SubmitResult = {
   readonly jobId: JobId;

@@ -16,6 +16,7 @@ import type { ErrorCode } from '../../base/errors.ts';
 import {
   copiesOf,
   EVERY_PEER,
+  guestLabelsText,
   isSameCopies,
   LABEL_MAX_COUNT,
   sortedSet,
@@ -81,6 +82,13 @@ export function inheriting<Spec extends RecordedSpec>(
   };
 }
 
+/** The refusal of selectors that neither a member nor a guest stands for. Undefined: there are none. */
+export function unmatchedAmong(state: ClusterState, on: readonly string[]): string | undefined {
+  const forMembers = on.filter((each) => !state.guests?.selectors.includes(each));
+  const unmatched = unmatchedText(forMembers, [...state.members.values()].filter(isOnRing));
+  return unmatched && `${unmatched}; ${guestLabelsText()}`;
+}
+
 function isAlone({ members }: ClusterState): boolean {
   return [...members.values()].filter(isOnRing).length < PUBLISHED_COPY_COUNT;
 }
@@ -119,7 +127,7 @@ function earlierCopies(state: ClusterState, asked: RecordedSpec): Copies {
       (it.state !== 'FAILED' || it.wantedCount !== undefined) &&
       it.number >= (lastFree?.number ?? 0),
   );
-  const active = lineOf(state.jobs, asked).map(recordOf);
+  const active = lineOf(state.jobs, asked).flatMap((it) => (it.spec.stage ? [] : recordOf(it)));
   const loads = [...ended, ...active].filter((record) => hadAllFiles(record, asked));
   const newest = new Map(loads.map((it) => [JSON.stringify([it.paths, it.filters]), it]));
   const snapshots = state.snapshots

@@ -145,7 +145,8 @@ function beyondSnapshots(state: ClusterState, job: JobRecord, claim: ClaimRecord
   const before = state.snapshots.get(path) ?? { current: '', snapshots: [] };
   const all = skipsRepeats(state) ? inOrderOfKeeping(before) : before.snapshots.toReversed();
   const own = all.filter((it) => countsFor(job.spec, it) && !it.isSurplus);
-  const old = job.spec.from ? importsPushedOut(before, job.spec) : own.slice(keepSnapshots - 1);
+  const pushed = job.spec.stage ? [] : own.slice(keepSnapshots - 1);
+  const old = job.spec.from ? importsPushedOut(before, job.spec) : pushed;
   const snapshots = all.flatMap((each): SnapshotRecord[] => {
     if (each.digest === job.spec.from?.digest) return [];
     if (!old.includes(each)) return [each];

@@ -41,6 +41,9 @@ const FLAGS: Readonly<Record<keyof Stated, Flag>> = {
   snapshot: (it) => given('--snapshot', it.snapshot),
   reset: (it) => given('--reset', it.reset),
   republish: (it) => valued('--republish', it.republish),
+  tag: (it) => valued('--tag', it.tag),
+  moveTag: (it) => given('--move-tag', it.moveTag),
+  stage: (it) => given('--stage', it.stage),
   replicaCount: ({ replicaCount = 1, hasOneCopy, on }) => {
     if (on?.includes(EVERY_PEER)) return ['--replicas all'];
     return replicaCount > 1 || hasOneCopy ? valued('--replicas', replicaCount) : [];
@@ -73,6 +76,7 @@ const FLAGS: Readonly<Record<keyof Stated, Flag>> = {
   index: noFlag,
   indexWithin: noFlag,
   linksWithin: noFlag,
+  movesAnyTag: noFlag,
   owner: noFlag,
 };
 
@@ -85,7 +89,7 @@ export function loadCommandOf(spec: Stated, everyMs?: number): string {
 
 /** The command of a publication with only the flags that choose its files. A load inherits the number of its snapshots, and its copies. */
 export function repeatCommandOf(spec: Stated): string {
-  const { path, ignoreNew, reset, republish } = spec;
+  const { path, ignoreNew, reset, republish, tag, moveTag } = spec;
   const { keepSnapshots: _, ...settings } = settingsOf({ ...spec, replicaCount: 1 });
   return loadCommandOf({
     ...settings,
@@ -94,5 +98,7 @@ export function repeatCommandOf(spec: Stated): string {
     ...(ignoreNew && { ignoreNew }),
     ...(reset && { reset }),
     ...(republish !== undefined && { republish }),
+    ...(tag !== undefined && { tag }),
+    ...(moveTag && { moveTag }),
   });
 }

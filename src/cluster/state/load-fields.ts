@@ -182,6 +182,22 @@ const ROWS = {
         `it does not publish the rejected files of ${asked.republish}`,
       ),
   },
+  stage: {
+    ...NO_OPTION,
+    gap: ({ stage }, asked) =>
+      gapIf(
+        asked.snapshot && stage !== asked.stage,
+        'other',
+        stage ? 'it only stages its snapshot' : 'it publishes its snapshot',
+      ),
+  },
+  tag: {
+    ...NO_OPTION,
+    gap: ({ tag }, asked) =>
+      gapIf(asked.tag && asked.tag !== tag, 'other', `it does not have the tag ${asked.tag}`),
+  },
+  moveTag: further('moveTag', 'other', 'it moves no tag'),
+  movesAnyTag: further('movesAnyTag', 'other', 'it moves only a tag of its own principal'),
   keepSnapshots: {
     gap: ({ keepSnapshots: count, owner }, asked) => {
       if (!asked.snapshot || asked.omitsKeptCount || count === undefined) return undefined;

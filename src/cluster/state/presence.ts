@@ -18,7 +18,12 @@ import {
 } from './records/job-record.ts';
 import { freedShareOf, loadedPathsOf, touches, type PathRecord } from './records/loaded-paths.ts';
 import type { ScheduleRecord } from './records/schedule-record.ts';
-import { setsAround, snapshotSetAt, type PublishedSet } from './snapshots/snapshot-record.ts';
+import {
+  hasStaged,
+  setsAround,
+  snapshotSetAt,
+  type PublishedSet,
+} from './snapshots/snapshot-record.ts';
 import { RootSet } from './root-set.ts';
 
 export type Presence =
@@ -129,6 +134,7 @@ export function whyPlain(
   { followsRemoval, isOverPlain }: Partial<Terms> = {},
 ): string | undefined {
   if (setsAround(state, path).length > 0) return 'a directory below it has snapshots';
+  if (state.snapshots.touching(path).some(hasStaged)) return 'a snapshot of its files is staged';
   // The publisher of a directory above may try again after a failure.
   const counts = ({ state: now, spec }: JobRecord): boolean =>
     isActiveState(now) || (now !== 'SUCCEEDED' && spec.snapshot === true && spec.path !== path);

@@ -31,6 +31,10 @@ export const schedule = named('Schedule', {
   warning: optional(text, 'present if readers stay on a snapshot, whatever the runs load'),
   frozen: optional(flag, 'true if that is so for all its paths: readers get nothing of its runs'),
   jobId: optional(jobId, 'the newest job; a run that finds no change needs none'),
+  stagedId: optional(
+    text,
+    'the staged snapshot whose files the runs find, so that they publish nothing',
+  ),
   lastRunAtMs: optional(count, 'when the last run ended'),
   failure: optional(object({ code: text, message: text }), 'why the last run did not succeed'),
   lastSuccessAtMs: optional(count, 'when the last run that succeeded ended'),

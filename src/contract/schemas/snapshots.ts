@@ -17,6 +17,12 @@ import { fileChange, snapshotDiff } from '../../base/model/reports/file-changes.
 import { lineError } from './files.ts';
 import { endedTags } from '../../retention/cache-report.ts';
 
+const tag = object({
+  name: text,
+  by: text,
+  on: optional(listOf(text), 'its places: labels, or `*` for all'),
+});
+
 export const snapshot = named('Snapshot', {
   id: text,
   root: described(path, 'the path that was loaded'),
@@ -39,11 +45,10 @@ export const snapshot = named('Snapshot', {
     'id of the snapshot that readers were on when these files were published',
   ),
   imported: optional(flag, 'true if it was loaded from a lock file'),
+  staged: optional(flag, 'true if it waits for its promotion'),
   holders: listOf(object({ name: text, by: text, ...counts('leaseMs', 'renewedAtMs') })),
-  tags: optional(
-    listOf(object({ name: text, by: text })),
-    'its tags and their makers, if it has any',
-  ),
+  tags: optional(listOf(tag), 'its tags and their makers, if it has any'),
+  formerTags: optional(listOf(tag), 'the tags that have last moved from it, which still keep it'),
   pinned: optional(flag, 'true if a pin at or below its versioned path keeps it'),
   madeWith: optional(
     object({

@@ -108,7 +108,7 @@ type Internal =
   | 'space'
   | 'spaces'
   | `${string}ifMissing${string}`
-  | `${string}.${'linksWithin' | 'hasOneCopy' | 'sparesCached' | 'evenPinned' | 'reset' | 'joinsOnly' | 'asOwner' | 'omitsKeptCount' | 'indexWithin' | 'keepMs' | 'space' | 'spaces'}`;
+  | `${string}.${'linksWithin' | 'hasOneCopy' | 'sparesCached' | 'evenPinned' | 'reset' | 'joinsOnly' | 'asOwner' | 'movesAnyTag' | 'omitsKeptCount' | 'indexWithin' | 'keepMs' | 'space' | 'spaces'}`;
 
 /** `Entry` if the schema describes the response. Otherwise a type that no table of routes accepts. */
 type Checked<Response, Value, Entry> = [Response] extends [Value]

@@ -188,6 +188,14 @@ export class SnapshotService {
     });
   }
 
+  /** @throws forbidden, files_rejected, limit_exceeded; conflict for an import */
+  async promote(
+    promotion: Omit<CommandOf<'snapshot.promote'>, 'kind'>,
+    attempt = NO_CLIENT,
+  ): Promise<void> {
+    await this.#step(attempt, { kind: 'snapshot.promote', ...promotion });
+  }
+
   /** @throws invalid_argument unless this peer's access file lets that principal load the directory */
   async handOver(root: string, to: string, attempt = NO_CLIENT): Promise<void> {
     const { principals, proposer, clock } = this.#options;
@@ -267,9 +275,16 @@ export class SnapshotService {
   }
 
   /** @returns the id of the snapshot that has the tag @throws conflict, limit_exceeded */
-  async tag({ root, id }: SnapshotStatus, tag: Holder, attempt = NO_CLIENT): Promise<string> {
+  async tag(
+    { root, id }: SnapshotStatus,
+    tag: Pick<CommandOf<'snapshot.tag'>, 'name' | 'by' | 'move' | 'on'>,
+    attempt = NO_CLIENT,
+  ): Promise<string> {
     const command = { kind: 'snapshot.tag', root, id, ...tag } as const;
-    return (await attempt.commit(this.#options.proposer, command)) as string;
+    const committed = tag.move
+      ? this.#step(attempt, command)
+      : attempt.commit(this.#options.proposer, command);
+    return (await committed) as string;
   }
 
   async untag(root: string, tag: Holder, attempt = NO_CLIENT): Promise<void> {
@@ -340,6 +355,7 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord, owner: string): Sn
   const { id, jobId, createdAtMs, fileCount, bytes, madeBy, predecessor, holders } = snapshot;
   const path = snapshotPathOf(root, id);
   const tags = namedTagsOf(snapshot);
+  const formerTags = snapshot.tags?.flatMap(({ isFormer, ...tag }) => (isFormer ? tag : [])) ?? [];
   const counts = { fileCount, bytes, ...copiesOf(snapshot) };
   return {
     id,
@@ -353,8 +369,10 @@ function statusOf(set: SnapshotSet, snapshot: SnapshotRecord, owner: string): Sn
     owner,
     ...(predecessor !== undefined && { predecessor }),
     ...(snapshot.imported !== undefined && { imported: true }),
+    ...(snapshot.isStaged && { staged: true }),
     holders: holders.map(({ job: _, isOfNamedJobs: _named, ...holder }) => holder),
     ...(tags.length > 0 && { tags }),
+    ...(formerTags.length > 0 && { formerTags }),
     ...(snapshot.tags?.some(({ isPin }) => isPin) && { pinned: true }),
   };
 }

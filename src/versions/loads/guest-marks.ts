@@ -25,7 +25,7 @@ import {
   touches,
   type PathRecord,
 } from '../../cluster/state/records/loaded-paths.ts';
-import { snapshotRoots, publishedSetOf } from '../../cluster/state/snapshots/snapshot-record.ts';
+import { snapshotRoots } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { ChangesInForce } from '../changes-in-force.ts';
 import { scopeOfRun } from './mark-table.ts';
 
@@ -174,7 +174,7 @@ export class GuestMarks {
     }
     // The load of a snapshot leaves no entry among the loaded paths, so compare the snapshots themselves.
     const newestAt = (root: string, each: ClusterState) =>
-      publishedSetOf(each, root)?.snapshots.at(-1)?.id;
+      each.snapshots.get(root)?.snapshots.findLast((it) => it.imported === undefined)?.id;
     for (const root of new Set([...snapshotRoots(before), ...snapshotRoots(state)]))
       if (newestAt(root, before) !== newestAt(root, state))
         this.#add({ cause: 'pass', paths: [root], ...ANY_FILE });

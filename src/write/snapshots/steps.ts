@@ -6,8 +6,8 @@
  * So a peer with a lease and no open step knows all steps, and any other one catches up
  * for each read of a root.
  *
- * A versioned path is served without a lease. So a removal is acknowledged only when the holders of leases
- * and the reachable members have applied it.
+ * A versioned path is served without a lease. So a removal, or the move of a tag, is acknowledged only when the
+ * holders of leases and the reachable members have applied it.
  */
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { PeerId } from '../../base/ids.ts';
@@ -52,8 +52,9 @@ export function openSteps({ state, calls, reachable, queue, lease }: StepsOption
       await commit({ kind: 'snapshot.announce', name });
       await queue.untilApplied();
       const result = await commit({ ...step, step: name });
-      // The removal stands, even if its leader is lost before the others know of it.
-      if (step.kind === 'snapshot.remove') await untilAllKnow().catch(() => undefined);
+      // The change stands, even if its leader is lost before the others know of it.
+      if (step.kind === 'snapshot.remove' || step.kind === 'snapshot.tag')
+        await untilAllKnow().catch(() => undefined);
       return result;
     },
   };

@@ -59,6 +59,7 @@ export const OPERATIONS = {
   'POST /v1/mounts': 'remount',
   'DELETE /v1/mounts': 'remount',
   'PATCH /v1/mounts': 'mount',
+  'POST /v1/snapshots/promote': { excuse: '`staging.test.ts` has its stories' },
   'POST /v1/cluster/recovery': { excuse: 'it may lose acknowledged changes, so no promise holds' },
   'POST /v1/bench': { excuse: 'it measures real threads and sockets' },
   'POST /v1/writes/appended': { excuse: 'it only tells the open files of FUSE mounts to grow' },
@@ -75,7 +76,7 @@ type Drawn = {
 type NamesOf<Part> = keyof { [Key in keyof Part as string extends Key ? never : Key]: true };
 /** These have their own tables below. */
 type Tabled<Name> = Name extends 'POST /v1/jobs' | 'POST /v1/schedules'
-  ? OptionName
+  ? OptionName | StagingName
   : Name extends 'POST /v1/cache/rules'
     ? keyof typeof RULE_VALUES
     : never;
@@ -86,6 +87,7 @@ type FieldOf<Name extends Drawn> = Exclude<
 >;
 
 const NO_SPOOL = { excuse: 'the model has no spool whose descriptor a peer could get' };
+const STORIES = { excuse: '`staging.test.ts` has its stories' };
 const SENT = 'sent';
 const IN_PARTS = { excuse: 'the model copies only whole files' };
 const ONE_HOST = { excuse: 'the model has no training jobs on several hosts' };
@@ -150,7 +152,7 @@ export const FIELDS: {
     name: SENT,
     by: { excuse: 'each principal forgets its own job' },
   },
-  'POST /v1/snapshots/tag': { id: SENT, tag: SENT },
+  'POST /v1/snapshots/tag': { id: SENT, tag: SENT, move: STORIES, on: STORIES },
   'POST /v1/snapshots/untag': { tag: SENT },
   'POST /v1/snapshots/hand-over': { to: SENT },
   'PUT /v1/writes': {
@@ -223,7 +225,8 @@ export const BETWEEN_FILES_MS = Date.UTC(2021, 0);
 const BETWEEN_FILES_AGE = `${Math.round((WALL_ORIGIN_MS - BETWEEN_FILES_MS) / 1000)}s`;
 const TIMES = [BETWEEN_FILES_MS, BETWEEN_FILES_AGE] as const;
 
-type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from' | 'hold'> | 'every';
+type StagingName = 'tag' | 'moveTag' | 'stage';
+type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from' | 'hold' | StagingName> | 'every';
 
 export const LOAD_OPTIONS: Record<OptionName, LoadOption> = {
   index: { values: Object.keys(INDEXES) as [string, ...string[]], warning: null },

@@ -21,6 +21,9 @@ type OwnField =
   | 'ignoreNew'
   | 'reset'
   | 'republish'
+  | 'tag'
+  | 'moveTag'
+  | 'stage'
   | 'from';
 
 const bytesOf = (input: CommandInput, name: string) => input.bytes(name);
@@ -178,6 +181,19 @@ export const OWN_LOAD_FLAGS: Flags<OwnField> = {
     flags: '--republish <id>',
     description: 'publish the files of this snapshot again, although a rollback has rejected them',
   },
+  tag: {
+    flags: '--tag <tag>',
+    description: 'give the snapshot this tag; with --on, the tag gets those places',
+  },
+  moveTag: {
+    flags: '--move-tag',
+    description: 'move the tag if it names other files; without it, such a load fails',
+  },
+  stage: {
+    flags: '--stage',
+    description:
+      "make the tagged snapshot without publishing it; 'ringload snapshot promote' does that",
+  },
   from: {
     flags: '--from <file>',
     description:
@@ -190,7 +206,8 @@ const FLAG_GROUPS: Readonly<Record<string, string>> = {
   'Main options': '--snapshot --replicas --when --every --plan',
   'Which files':
     '--include --exclude --min-size --max-size --modified-after --modified-before --file-filter-regx --index-file',
-  Snapshots: '--if-missing --keep-snapshots --ignore-new --reset --republish --from',
+  Snapshots:
+    '--if-missing --tag --stage --move-tag --keep-snapshots --ignore-new --reset --republish --from',
   'Room and copies': '--fit --keep --on',
   'The job': '--no-wait --max-wait --details --priority --bandwidth --alias',
 };

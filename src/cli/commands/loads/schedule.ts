@@ -5,6 +5,7 @@ import { formatExactDuration } from '../../../base/units.ts';
 import { resumeAdviceOf } from '../../../findings/schedule-checks.ts';
 import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
 import type { JobStatus } from '../../../load/job/report/job-status.ts';
+import { stagedFilesText } from '../../../load/job/report/warnings.ts';
 import type { CliContext } from '../../context.ts';
 import { formatTime, printable, ownedTableLines } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
@@ -76,6 +77,13 @@ export function scheduleLines(
         ? printable(`a rollback has paused the schedule of ${it.spec.path}; ${resumeAdviceOf(it)}`)
         : [],
     ),
+    ...schedules.flatMap(({ spec: { path }, stagedId }) =>
+      stagedId === undefined
+        ? []
+        : printable(
+            `the schedule of ${path} publishes nothing: ${stagedFilesText(path, stagedId)}`,
+          ),
+    ),
     ...warnings,
   ];
 }
@@ -88,5 +96,6 @@ function stateOf(schedule: ScheduleStatus, job: JobStatus | undefined): string {
   if (paused) return 'PAUSED';
   if (behind) return 'BEHIND';
   if (failure) return 'FAILED';
+  if (schedule.stagedId !== undefined) return 'STAGED';
   return lastSuccessAtMs === undefined ? 'WAITING' : 'CURRENT';
 }

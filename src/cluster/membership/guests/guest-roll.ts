@@ -84,10 +84,10 @@ export class GuestRoll {
   /** On the leader, before a command: lets the state accept its selectors. Undefined: it has none. */
   prepare(command: Command): Promise<void> | undefined {
     const { state, proposer } = this.#options;
-    const on = specIn(command)?.on;
+    const on = command.kind === 'snapshot.tag' ? command.on : specIn(command)?.on;
     if (!on || (!state.current.guests && this.declared.length === 0)) return undefined;
     return this.selectorsAmong(on).then(async (known) => {
-      if (command.kind === 'job.submit')
+      if (command.kind === 'job.submit' || command.kind === 'snapshot.tag')
         await this.#requireMembersFor(on.filter((each) => !known.includes(each)));
       const selectors = known.filter((each) => !state.current.guests?.selectors.includes(each));
       if (selectors.length > 0) await proposer.commitAsLeader({ kind: 'guests.expect', selectors });

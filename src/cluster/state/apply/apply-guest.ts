@@ -9,6 +9,7 @@ import {
   isPublished,
   publishedSetOf,
 } from '../snapshots/snapshot-record.ts';
+import { publicationOf } from '../snapshots/apply-stage.ts';
 import { EVERY_PEER } from '../../../base/model/copies.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 
@@ -29,12 +30,22 @@ export function withSelections(before: ClusterState, state: ClusterState): Clust
   const begun = [...jobs.values()].filter(({ id, run, spec }) => {
     const old = before.jobs.get(id);
     // Guests copy what readers get.
+    if (spec.stage) return false;
     if (spec.from && (!mayPublish(spec) || publishedSetOf(state, spec.path))) return false;
     return old?.run !== run || old.spec.on !== spec.on;
   });
   const added = begun.flatMap(({ spec }) => selectionOf(spec) ?? []);
   if (added.length === 0) return state;
   return { ...state, guests: { ...guests, selections: newest([...guests.selections, ...added]) } };
+}
+
+/** Follows a promotion: the guests that the load of the snapshot has selected follow its directory from now on. */
+export function withPromotedSelection(state: ClusterState, root: string): ClusterState {
+  const { guests } = state;
+  const set = publishedSetOf(state, root);
+  const added = set && selectionOf(publicationOf(set, currentOf(set)));
+  if (!guests || !added) return state;
+  return { ...state, guests: { ...guests, selections: newest([...guests.selections, added]) } };
 }
 
 /** Follows every command that can add a free. What the free may have spared stays selected. */
@@ -50,8 +61,11 @@ export function withoutFreedSelections(before: ClusterState, state: ClusterState
   if (selections.length === guests.selections.length) return state;
   const active = [...jobs.values()].filter((job) => isActiveState(job.state));
   const specs = [...schedules.values(), ...active].map(({ spec }): RecordedSpec => spec);
+  const tags = state.snapshots
+    .values()
+    .flatMap((set) => set.snapshots.flatMap((it) => it.tags ?? []));
   const used = new Set(
-    [...selections, ...specs, ...(state.loadedPaths ?? [])].flatMap(({ on = [] }) => on),
+    [...selections, ...specs, ...tags, ...(state.loadedPaths ?? [])].flatMap(({ on = [] }) => on),
   );
   const selectors = guests.selectors.filter((selector) => used.has(selector));
   return { ...state, guests: { selections, selectors } };

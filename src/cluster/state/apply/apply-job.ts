@@ -11,7 +11,8 @@ import {
   type JobRecord,
   lineOf,
 } from '../records/job-record.ts';
-import { publish, withNewRun } from '../snapshots/apply-snapshot.ts';
+import { withNewRun } from '../snapshots/apply-snapshot.ts';
+import { tagObstacle, withFoundFiles } from '../snapshots/apply-stage.ts';
 import { withNumber } from './apply-change.ts';
 import { withLoadMark } from './apply-load-mark.ts';
 import { CAPACITY_FORMAT, knowsDataSets } from '../cluster-format.ts';
@@ -77,12 +78,7 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
     ...(command.failure && { failure: failureOf(state, command.failure) }),
     ...(command.digest !== undefined && { digest: command.digest }),
   };
-  if (!mayHaveFailedForCopies(ended)) {
-    const isPublished = ended.state === 'SUCCEEDED' && knowsDataSets(state);
-    const departure = isPublished && departureOf(state, job.spec);
-    const next = withJob(state, { ...ended, ...(departure && { departure }) });
-    return done(publish(next, ended, command), null);
-  }
+  if (!mayHaveFailedForCopies(ended)) return done(withEnded(state, ended, command), null);
   const spec = fewerCopies(job.spec, job.ownCopies, state);
   const { wantedCount: _count, ...withoutHeirs } = ended;
   if (!spec) return done(withJob(state, withoutHeirs), null);
@@ -93,6 +89,25 @@ export function finish(state: ClusterState, command: CommandOf<'job.finish'>): A
     withNextRun({ ...state, claims }, { ...failed, ...dropped, spec }, command.atMs),
     null,
   );
+}
+
+/** A load that cannot have its tag fails, so that no snapshot appears without it. */
+function withEnded(
+  state: ClusterState,
+  ended: JobRecord,
+  verdict: CommandOf<'job.finish'>,
+): ClusterState {
+  if (ended.state !== 'SUCCEEDED') return withJob(state, ended);
+  const { listed } = verdict;
+  const message = listed && tagObstacle(state, ended.spec, listed);
+  if (message) {
+    const { digest: _, ...rest } = ended;
+    return withJob(state, { ...rest, state: 'FAILED', failure: { code: 'conflict', message } });
+  }
+  const departure = knowsDataSets(state) && departureOf(state, ended.spec);
+  const next = withJob(state, { ...ended, ...(departure && { departure }) });
+  if (!listed || ended.snapshotNumber === undefined) return next;
+  return withFoundFiles(next, ended, { ...verdict, listed });
 }
 
 function failureOf({ format }: ClusterState, { code, message, details }: WireError): JobFailure {

@@ -1,5 +1,4 @@
 /** Commands that start a job or its next run: what they join, and why they are refused. */
-import { guestLabelsText, unmatchedText } from '../../../base/model/copies.ts';
 import { term, type JobId } from '../../../base/ids.ts';
 import { formatExactSize } from '../../../base/units.ts';
 import {
@@ -32,7 +31,7 @@ import { followUpNeed, sharedFollowUp, withTaken } from './follow-ups.ts';
 import { withinLimits } from './owner-limits.ts';
 import { gapsOf, type Asked } from '../load-fields.ts';
 import { withKeptCount } from '../snapshots/snapshot-settings.ts';
-import { inheriting } from '../inherited-copies.ts';
+import { inheriting, unmatchedAmong } from '../inherited-copies.ts';
 import { relatesJobs } from '../cluster-format.ts';
 import { restartPass, startRun, withJob } from './apply-job.ts';
 
@@ -198,8 +197,7 @@ function refuseSubmission(
   state: ClusterState,
   command: CommandOf<'job.submit'>,
 ): Applied | undefined {
-  const live = [...state.members.values()].filter(isOnRing);
-  const owners = live.length;
+  const owners = [...state.members.values()].filter(isOnRing).length;
   if (command.spec.replicaCount > owners) {
     return refuse(
       state,
@@ -207,10 +205,8 @@ function refuseSubmission(
       `replicas ${String(command.spec.replicaCount)}: the cluster has ${String(owners)} live peer${owners === 1 ? '' : 's'}, and each copy needs its own`,
     );
   }
-  const forMembers = command.spec.on?.filter((each) => !state.guests?.selectors.includes(each));
-  const unmatched = unmatchedText(forMembers ?? [], live);
-  if (unmatched !== undefined)
-    return refuse(state, 'invalid_argument', `${unmatched}; ${guestLabelsText()}`);
+  const unmatched = unmatchedAmong(state, command.spec.on ?? []);
+  if (unmatched !== undefined) return refuse(state, 'invalid_argument', unmatched);
   const rival = rivalOf(state, command.spec);
   const obstacle = rival ? rivalText(rival) : snapshotObstacle(state, command.spec);
   return obstacle === undefined ? undefined : refuse(state, 'conflict', obstacle);

@@ -57,9 +57,15 @@ import {
   withoutRoots,
 } from '../snapshots/apply-snapshot.ts';
 import { tag, untag, withPinTags } from '../snapshots/apply-tag.ts';
+import { promote } from '../snapshots/apply-stage.ts';
 import { withinLimits } from './owner-limits.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
-import { expectGuests, withoutFreedSelections, withSelections } from './apply-guest.ts';
+import {
+  expectGuests,
+  withoutFreedSelections,
+  withPromotedSelection,
+  withSelections,
+} from './apply-guest.ts';
 import { whyNotOwner } from '../snapshots/directory-owners.ts';
 import { withLaterJobs } from '../narrow-pins.ts';
 
@@ -81,7 +87,7 @@ function applyNew(state: ClusterState, command: Command, notes?: LoadNotes): App
 
 /** The log decides, so that of two first publishers only one gets the directory. */
 function whyForbidden(state: ClusterState, command: Command): string | undefined {
-  if (!('asOwner' in command)) return undefined;
+  if (!('asOwner' in command) || command.kind === 'snapshot.promote') return undefined;
   if (command.kind === 'job.submit') return whyNotOwner(state, command.spec);
   if (command.kind === 'schedule.set') return whyNotOwner(state, command.settings.spec);
   const job = state.jobs.get(command.jobId);
@@ -150,6 +156,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
         (next) => withRolledBackJobs(state, withEndedRuns(next), command.root),
         asStep(state, command, rollBack),
       );
+    case 'snapshot.promote':
+      return asStep(state, command, promoteForGuests);
     case 'snapshot.handOver':
       return followedBy(withEndedRuns, handOver(state, command));
     case 'snapshot.measure':
@@ -171,7 +179,7 @@ function applyKind(state: ClusterState, command: Command): Applied {
     case 'namedJob.forget':
       return forgetNamedJob(state, command);
     case 'snapshot.tag':
-      return tag(state, command);
+      return asStep(state, command, tag);
     case 'snapshot.untag':
       return untag(state, command);
     case 'rule.set':
@@ -210,6 +218,12 @@ function applyKind(state: ClusterState, command: Command): Applied {
     default:
       return unreachable(command);
   }
+}
+
+function promoteForGuests(state: ClusterState, command: CommandOf<'snapshot.promote'>): Applied {
+  const applied = promote(state, command);
+  if (applied.state === state) return applied;
+  return followedBy((next) => withPromotedSelection(next, command.root), applied);
 }
 
 /** A free of pinned files also removes the snapshots at and below its path. */

@@ -40,6 +40,8 @@ export function accountOf(state: ClusterState, command: Command): string | undef
       return command.job.by;
     case 'snapshot.tag':
       return command.by;
+    case 'snapshot.promote':
+      return resolveSnapshot(state.snapshots.get(command.root), command.id)?.snapshot.madeBy;
     default:
       return undefined;
   }

@@ -40,6 +40,14 @@ export interface RecordedSpec extends Copies, LoadFilters {
   readonly ignoreNew?: true;
   /** The id or the number of a rejected snapshot, whose files the load may publish. From cluster format 13 on. */
   readonly republish?: string;
+  /** The tag of its snapshot: see `snapshots/apply-stage.ts`. This and the next three are from cluster format 13 on. */
+  readonly tag?: string;
+  /** The tag may come from another snapshot. */
+  readonly moveTag?: true;
+  /** An admin has asked for that, so the tag may be another principal's. */
+  readonly movesAnyTag?: true;
+  /** The snapshot does not become the current one. */
+  readonly stage?: true;
   /** The load is an import: see `snapshots/apply-import.ts`. From cluster format 11 on. */
   readonly from?: LockSource;
   readonly metadataOnly?: boolean;
@@ -73,7 +81,7 @@ export interface LockSource {
   readonly holders?: readonly string[];
 }
 
-/** Whether readers of the path may get the snapshot of this load. */
+/** Whether readers of the path may get the snapshot of this load, at its end or by a promotion. */
 export function mayPublish({ snapshot, from }: Pick<RecordedSpec, 'snapshot' | 'from'>): boolean {
   return snapshot === true && (!from || from.mayPublish === true);
 }
@@ -329,6 +337,8 @@ export interface JobRecord<Spec extends RecordedSpec = RecordedSpec> extends Inh
   readonly isShared?: true;
   /** It has published its snapshot with this departure. From cluster format 10 on. */
   readonly departure?: Departure;
+  /** It has staged this snapshot, or has found its files, and so has published nothing. From cluster format 13 on. */
+  readonly stagedId?: string;
   readonly createdAtMs: number;
   /** Wall-clock milliseconds at the start of this run. */
   readonly runStartedAtMs: number;

@@ -123,6 +123,7 @@ export function withImport(
     settings: settingsOf(spec),
     imported: lockNameOf(spec),
   };
+  const stager = published ? undefined : state.snapshots.get(root)?.owner;
   const others = set.snapshots.filter((it) => it !== same);
   const pushed = importsPushedOut({ ...set, snapshots: others }, spec);
   const snapshots = others.map((it) =>
@@ -134,6 +135,7 @@ export function withImport(
       root,
       ...(published && { current: published.current, owner: ownerOf(state, published) }),
       ...(publishes && { current: made.id, owner: madeBy }),
+      ...(stager !== undefined && { owner: stager }),
       snapshots: [...snapshots, made],
       series: next.series,
       ...(published?.rejected && { rejected: published.rejected }),

@@ -1,44 +1,28 @@
 /** Commands about snapshots, and what the commands about jobs, frees and mounts mean for them. */
 import { shell } from '../../../base/text/shell.ts';
-import { snapshotIdOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import { withChanges } from '../apply/apply-change.ts';
 import { done, refuse, type Applied, type ClusterState } from '../cluster-state.ts';
 import type { CommandOf } from '../commands.ts';
 import { mayPublish, type JobRecord, type RecordedSpec } from '../records/job-record.ts';
 import {
-  countsFor,
-  currentOf,
+  hasStaged,
   inLineOf,
   isPublished,
   publishedSetOf,
-  type PublishedSet,
-  inOrderOfKeeping,
   isHeldOrTagged,
-  setsAround,
   snapshotJobs,
-  spaceOfPass,
-  startsDigestOf,
   type SnapshotRecord,
   type SnapshotSet,
 } from './snapshot-record.ts';
-import { isUsedUp, SHARES_FORMAT } from '../shares.ts';
+import { isUsedUp } from '../shares.ts';
 import { sizeLimitText, snapshotLimitText } from './snapshot-limits.ts';
-import { LOADS_FORMAT } from '../records/changes.ts';
-import { rejectedBeside, rejectedByRollback } from './rejected-files.ts';
-import {
-  DECISIONS_FORMAT,
-  knowsDataSets,
-  sharesRecords,
-  skipsRepeats,
-  TEAMS_FORMAT,
-} from '../cluster-format.ts';
-import { filesOf, nextId, resolveSnapshot, withLiveSeries, withoutId } from './snapshot-ids.ts';
-import { ownerAfter, ownerOf, scheduleOfRoot } from './directory-owners.ts';
-import { snapshotCopiesOf } from '../inherited-copies.ts';
-import { unfiltered, withAgesOnly } from '../../../base/model/load-filters.ts';
-import { settingsOf, storedSettingsOf } from '../load-fields.ts';
-import { importObstacle, keepsImportsApart, nestedImportText, withImport } from './apply-import.ts';
+import { rejectedByRollback } from './rejected-files.ts';
+import { DECISIONS_FORMAT, knowsDataSets, sharesRecords } from '../cluster-format.ts';
+import { resolveSnapshot, withLiveSeries, withoutId } from './snapshot-ids.ts';
+import { ownerOf, scheduleOfRoot } from './directory-owners.ts';
+import { whyNotTagged, withoutLoneFormerTags } from './tag-rules.ts';
+import { importObstacle, keepsImportsApart, nestedImportText } from './apply-import.ts';
 
 /** Of all snapshots of one root: a folder on each host of the largest cluster, twice. */
 const HOLDER_MAX_COUNT = 2000;
@@ -86,7 +70,9 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
   const { path } = spec;
   const counts = (load: RecordedSpec): boolean => mayPublish(load) || !keepsImportsApart(state);
   const roots = [
-    ...setsAround(state, path).map(({ root }) => root),
+    ...state.snapshots
+      .touching(path)
+      .flatMap((set) => (isPublished(set) || hasStaged(set) ? set.root : [])),
     ...snapshotJobs(state).flatMap((job) => (counts(job.spec) ? job.spec.path : [])),
   ];
   const nested = roots.find(
@@ -99,7 +85,8 @@ export function snapshotObstacle(state: ClusterState, spec: RecordedSpec): strin
     return knowsDataSets(state) ? `${text}; ${remedy}` : text;
   }
   const limit = snapshotLimitText(state, spec);
-  return limit ? `snapshot of ${path}: ${limit}` : importObstacle(state, spec);
+  if (limit) return `snapshot of ${path}: ${limit}`;
+  return whyNotTagged(state.snapshots.get(path), spec) ?? importObstacle(state, spec);
 }
 
 /** The state with a run that begins. If it makes a snapshot, it takes the next number. */
@@ -112,134 +99,23 @@ export function withNewRun(state: ClusterState, begun: JobRecord): ClusterState 
   return { ...state, jobs, lastSnapshot };
 }
 
-/**
- * Makes the snapshot of a job that has SUCCEEDED the current one. A run of a schedule or a follow-up that has
- * found the files of the current snapshot renews it, so that such runs push out no other. A principal
- * renews and pushes out only what it has made itself, but a schedule also renews a publication by hand, which
- * stays that of its maker.
- */
-export function publish(
-  state: ClusterState,
-  job: JobRecord,
-  verdict: CommandOf<'job.finish'>,
-): ClusterState {
-  const { checkpoint, atMs, listed, afterChange } = verdict;
-  const { spec, snapshotNumber: number, id: jobId } = job;
-  const space = spaceOfPass(job, checkpoint.pass);
-  if (job.state !== 'SUCCEEDED' || !listed || !space || number === undefined) return state;
-  const { path: root, keepSnapshots: keepCount = 1, owner: madeBy = '' } = spec;
-  const { shared } = state.claims.find((claim) => claim.jobId === jobId) ?? {};
-  const files = { ...listed, ...(shared && { shared }) };
-  if (spec.from) {
-    const made = withImport(state, job, space, { ...verdict, listed: files });
-    const next = withSet(state, made.set);
-    return made.set.current === made.id ? withStep(next, root) : next;
-  }
-  const set = state.snapshots.get(root);
-  const current = isPublished(set) ? currentOf(set) : undefined;
-  const content = {
-    number,
-    jobId,
-    space,
-    ...files,
-    ...(knowsDataSets(state) && afterChange !== undefined && { afterChange }),
-    ...snapshotCopiesOf(state, job, current),
-    starts: startsDigestOf(state),
-    madeBy,
-    ...(knowsDataSets(state) && { settings: storedSettingsOf(state, spec) }),
-  };
-  const hasSameFiles = knowsDataSets(state)
-    ? current && filesOf(current) === filesOf(listed)
-    : current?.digest === listed.digest;
-  const renewsAny = state.format >= TEAMS_FORMAT && job.scheduleId !== undefined;
-  const isSame =
-    hasSameFiles &&
-    current &&
-    (renewsAny ? current.imported === undefined : countsFor(spec, current));
-  const same = (job.scheduleId ?? job.follows) && isSame ? current : undefined;
-  const next = set && !same && knowsDataSets(state) ? nextId(set, content) : undefined;
-  const { id, createdAtMs, holders } = same ?? {
-    id: next?.id ?? snapshotIdOf(root, number, jobId),
-    createdAtMs: atMs,
-    holders: [],
-  };
-  const others = set?.snapshots.filter((each) => each !== same) ?? [];
-  const wayBack =
-    isPublished(set) && skipsRepeats(state) ? beforeRepeats(set, listed.digest) : undefined;
-  const predecessor =
-    state.format >= LOADS_FORMAT && (same ? same.predecessor : (wayBack ?? current)?.id);
-  // Its versioned path may have readers, and it takes no room of its own.
-  const uncounted = wayBack && keepCount > 1 && current;
-  const all = [
-    ...others,
-    {
-      id,
-      createdAtMs,
-      ...content,
-      madeBy: same?.madeBy ?? madeBy,
-      holders,
-      ...(same?.tags && { tags: same.tags }),
-      ...(predecessor && { predecessor }),
-    },
-  ];
-  const own = all.filter((each) => countsFor(spec, each));
-  const surplus = inOrderOfKeeping({ current: id, snapshots: all })
-    .filter((each) => own.includes(each) && each !== uncounted)
-    .slice(keepCount);
-  const snapshots = all.map((each) =>
-    own.includes(each) ? withSurplus(each, surplus.includes(each)) : each,
-  );
-  const owner = state.format >= SHARES_FORMAT && { owner: ownerAfter(state, set, madeBy) };
-  const series = next?.series ?? set?.series ?? [];
-  const made = { root, current: id, ...owner, snapshots, series, ...rejectedBeside(set, listed) };
-  return withStep(withSet(withRefilteredSchedule(withRaisedSchedule(state, job), job), made), root);
-}
-
-/** The owner's schedule takes a higher number of snapshots from a load. Otherwise its next run would remove them. */
-function withRaisedSchedule(state: ClusterState, { spec, scheduleId }: JobRecord): ClusterState {
-  const { path, owner, keepSnapshots = 1 } = spec;
-  const isByHand = state.format >= TEAMS_FORMAT && scheduleId === undefined;
-  const schedule = isByHand ? scheduleOfRoot(state, path) : undefined;
-  if (!schedule || schedule.spec.owner !== owner) return state;
-  if (keepSnapshots <= (schedule.spec.keepSnapshots ?? 1)) return state;
-  const raised = { ...schedule, spec: { ...schedule.spec, keepSnapshots } };
-  return { ...state, schedules: new Map(state.schedules).set(raised.id, raised) };
-}
-
-/** The schedule takes the filters of a load that has changed them. Otherwise its next run would change them back. */
-function withRefilteredSchedule(
-  state: ClusterState,
-  { id, spec, scheduleId }: JobRecord,
-): ClusterState {
-  const isByHand = state.format >= DECISIONS_FORMAT && scheduleId === undefined;
-  const isChange = state.jobs.get(id)?.departure?.fields.some((name) => name !== 'when');
-  const schedule = isByHand && isChange ? scheduleOfRoot(state, spec.path) : undefined;
-  if (!schedule) return state;
-  const { when: _, keepSnapshots: _count, ...filters } = withAgesOnly(settingsOf(spec));
-  const refiltered = { ...unfiltered(schedule.spec), ...filters };
-  const next = { ...schedule, spec: refiltered, revision: schedule.revision + 1 };
-  return { ...state, schedules: new Map(state.schedules).set(next.id, next) };
-}
-
-/** The snapshot with other files that a rollback returns to, if a load has only repeated the current one. */
-function beforeRepeats(set: PublishedSet, digest: string): SnapshotRecord | undefined {
-  const current = currentOf(set);
-  if (current.digest !== digest) return undefined;
-  return set.snapshots.find((each) => each.id === current.predecessor && each.digest !== digest);
-}
-
 /** Stops the load of a newer snapshot, pauses the schedule, and rejects the files that readers leave. */
 export function rollBack(state: ClusterState, command: CommandOf<'snapshot.rollback'>): Applied {
   const { root, atMs } = command;
   const set = publishedSetOf(state, root);
   const wanted = resolveSnapshot(set, command.id)?.snapshot;
   if (!set || !wanted) return missing(state, command);
+  if (wanted.isStaged) {
+    const message = `roll back ${root}: snapshot ${wanted.id} is staged, and readers were never on it; to publish it, run: ${shell`ringload snapshot promote ${root} ${wanted.id}`}`;
+    return refuse(state, 'conflict', message);
+  }
   const schedules = new Map(state.schedules);
   for (const schedule of schedules.values()) {
     if (!schedule.spec.snapshot || schedule.spec.path !== root) continue;
     schedules.set(schedule.id, { ...schedule, isPaused: true, revision: schedule.revision + 1 });
   }
-  const publishes = ({ path, from }: RecordedSpec): boolean => path === root && !from;
+  const publishes = ({ path, from, stage }: RecordedSpec): boolean =>
+    path === root && !from && !stage;
   const stopped = withoutLoads({ ...state, schedules }, publishes, atMs);
   // This publishes an import, so the next rollback returns from it.
   const isNew = wanted.imported !== undefined && !inLineOf(set).includes(wanted);
@@ -318,7 +194,10 @@ export function removeSnapshot(
   if (tagged && tag) {
     const [what, remedy] = tag.isPin
       ? ['a pin', shell`ringload cache unpin ${tag.name}`]
-      : [`the tag ${tag.name}`, shell`ringload snapshot untag ${root} ${tag.name}`];
+      : [
+          `the tag ${tag.name}${tag.isFormer ? ', which has left it last,' : ''}`,
+          shell`ringload snapshot untag ${root} ${tag.name}`,
+        ];
     const message = `remove snapshot ${tagged.id} of ${root}: ${what} keeps it; add --force, or first run: ${remedy}`;
     return refuse(state, 'conflict', message);
   }
@@ -359,7 +238,7 @@ export function withoutRoots(
   return withoutLoads({ ...doubted, snapshots, schedules }, ({ path }) => isMeant(path), atMs);
 }
 
-function withStep(state: ClusterState, path: string): ClusterState {
+export function withStep(state: ClusterState, path: string): ClusterState {
   return withChanges(state, [{ kind: 'step', path }]);
 }
 
@@ -435,16 +314,21 @@ function withSnapshot(state: ClusterState, set: SnapshotSet, next: SnapshotRecor
   return withSet(state, { ...set, snapshots });
 }
 
-function withSurplus(
+export function withSurplus(
   { isSurplus: _, ...snapshot }: SnapshotRecord,
   isSurplus: boolean,
 ): SnapshotRecord {
   return { ...snapshot, ...(isSurplus && { isSurplus }) };
 }
 
-/** Drops the surplus snapshots that nobody holds or has tagged. */
+/** Drops the surplus snapshots that nobody holds or has tagged. A directory that is left with imports has no owner. */
 export function withSet(state: ClusterState, set: SnapshotSet): ClusterState {
-  const snapshots = set.snapshots.filter((each) => !each.isSurplus || isHeldOrTagged(each));
+  const snapshots = withoutLoneFormerTags(set).snapshots.filter(
+    (each) => !each.isSurplus || isHeldOrTagged(each),
+  );
   if (snapshots.length === 0) return { ...state, snapshots: state.snapshots.without(set.root) };
-  return { ...state, snapshots: state.snapshots.with(withLiveSeries({ ...set, snapshots })) };
+  const left = withLiveSeries({ ...set, snapshots });
+  const { owner: _, ...ownerless } = left;
+  const isOwned = isPublished(left) || hasStaged(left);
+  return { ...state, snapshots: state.snapshots.with(isOwned ? left : ownerless) };
 }

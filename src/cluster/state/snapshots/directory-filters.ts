@@ -16,7 +16,7 @@ import type { ClusterState } from '../cluster-state.ts';
 import { settingsOf } from '../load-fields.ts';
 import { lineOf, type RecordedSpec, type SnapshotSettings } from '../records/job-record.ts';
 import { whyNotOwner } from './directory-owners.ts';
-import { currentOf, publishedSetOf } from './snapshot-record.ts';
+import { currentOf, isPublication, isPublished } from './snapshot-record.ts';
 import { snapshotSettingsOf } from './snapshot-settings.ts';
 
 type State = Pick<ClusterState, 'jobs' | 'snapshots'>;
@@ -83,13 +83,19 @@ export function withTimes<Spec extends RecordedSpec>(
   }, spec);
 }
 
-/** Those of the newest active publication, or else of the current snapshot. Undefined: none are known. */
+/**
+ * Those of the newest active publication, or else of the current snapshot. Those of a staged one count only in a
+ * directory that is not published yet. Undefined: none are known.
+ */
 function rememberedFor(state: State, spec: RecordedSpec): SnapshotSettings | undefined {
   if (!spec.snapshot || spec.from) return undefined;
-  const active = lineOf(state.jobs, spec).findLast((job) => job.spec.snapshot && !job.spec.from);
-  const set = publishedSetOf(state, spec.path);
-  const all = set ? [...set.snapshots, currentOf(set)] : [];
-  const made = all.findLast(({ imported }) => imported === undefined);
+  const set = state.snapshots.get(spec.path);
+  const active = lineOf(state.jobs, spec).findLast(
+    ({ spec: it }) => it.snapshot && !it.from && !(it.stage && isPublished(set)),
+  );
+  const made = isPublished(set)
+    ? [...set.snapshots, currentOf(set)].findLast(isPublication)
+    : set?.snapshots.findLast(({ isStaged }) => isStaged);
   const earlier = active ? settingsOf(active.spec) : made && snapshotSettingsOf(state, made);
   if (!earlier) return undefined;
   const { keepSnapshots: _, ...remembered } = earlier;

@@ -1,8 +1,8 @@
 /**
  * Who owns a snapshot directory. Only its owner or an admin publishes it, rolls it back, or removes it.
  *
- * A directory belongs to its first publisher, from the submit of that load or schedule on, until an admin hands
- * it over. What was published without a token has no owner, and goes to its next publisher.
+ * A directory belongs to the first who publishes or stages it, from the submit of that load or schedule on, until an
+ * admin hands it over. What was published without a token has no owner, and goes to its next publisher.
  */
 import { cited, shell } from '../../../base/text/shell.ts';
 import { TEAMS_FORMAT } from '../cluster-format.ts';
@@ -41,7 +41,7 @@ export function whyNotOwner(state: ClusterState, spec: RecordedSpec): string | u
   if (state.format < TEAMS_FORMAT || !publishes(spec)) return undefined;
   const jobs = snapshotJobs(state).filter((job) => job.spec.path === path && publishes(job.spec));
   const planned = [...jobs, scheduleOfRoot(state, path)].map((each) => each?.spec.owner);
-  const owner = [set?.owner, ...planned].find(isPrincipal);
+  const owner = [state.snapshots.get(path)?.owner, ...planned].find(isPrincipal);
   if (owner === undefined || owner === by) return undefined;
   const text = `${by} may not publish ${path}: only its owner ${owner} or an admin may`;
   if (!set) return text;

@@ -7,7 +7,7 @@ import type { ClusterState } from '../cluster-state.ts';
 import { scheduleOfRoot } from './directory-owners.ts';
 import { repeatCommandOf } from '../load-command.ts';
 import { lineOf } from '../records/job-record.ts';
-import { currentOf, type PublishedSet } from './snapshot-record.ts';
+import { currentOf, isPublication, rankOf, type PublishedSet } from './snapshot-record.ts';
 import { snapshotSettingsOf } from './snapshot-settings.ts';
 
 type State = Pick<ClusterState, 'jobs' | 'schedules'>;
@@ -38,12 +38,14 @@ export function nextSnapshotText(state: State, set: PublishedSet): string {
 function obstacleOf(state: State, set: PublishedSet): string | undefined {
   if (lineOf(state.jobs, { path: set.root }).some(({ spec }) => spec.snapshot))
     return 'the load of the next snapshot has not ended';
+  const newest = set.snapshots.findLast(({ imported }) => imported === undefined);
+  if (newest?.isStaged) return `snapshot ${newest.id} is staged, and is not promoted yet`;
   const schedule = scheduleOfRoot(state, set.root);
   if (schedule && !schedule.isPaused) return 'its schedule has not published the next snapshot yet';
   const current = currentOf(set);
   if (current.imported !== undefined)
     return "it is an import, which 'ringload load --from' with its lock file makes whole again";
   const isRolledBack =
-    schedule ?? set.snapshots.some((it) => it.imported === undefined && it.number > current.number);
+    schedule ?? set.snapshots.some((it) => isPublication(it) && rankOf(it) > rankOf(current));
   return isRolledBack ? 'a rollback is in force, which a load would undo' : undefined;
 }

@@ -3,12 +3,12 @@
  *
  * The store still has them, so the next load would find them. The directory therefore remembers them apart from their
  * snapshot, which may be removed or pushed out. They stay rejected until they are current again, which takes a
- * rollback to them or a load that names them, or until the directory has no snapshots.
+ * rollback to them or a publication that names them, or until the directory has no snapshots.
  */
 import { partsOfId } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { filesOf, resolveSnapshot } from './snapshot-ids.ts';
-import { currentOf, isPublished } from './snapshot-record.ts';
+import { currentOf, isPublication, isPublished, rankOf } from './snapshot-record.ts';
 import type { NamedFiles, SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
 
 /** Of one directory: more than the snapshots that one rollback can pass. The oldest are forgotten first. */
@@ -25,7 +25,8 @@ export function isRejectedBy(
 ): boolean {
   const left = resolveSnapshot(set, 'current')?.snapshot;
   if (!left || files === filesOf(wanted)) return false;
-  const [from = 0, to = 0, number = 0] = [left.id, wanted.id, id].map((it) => partsOfId(it).number);
+  const resolved = set.snapshots.find((each) => each.id === id) ?? { id };
+  const [from = 0, to = 0, number = 0] = [left, wanted, resolved].map(rankOf);
   const isBack = to < from || (left.imported ?? wanted.imported) !== undefined;
   return files === filesOf(left) ? isBack : to < number && number < from;
 }
@@ -36,7 +37,7 @@ export function rejectedByRollback(
   wanted: SnapshotRecord,
 ): Pick<SnapshotSet, 'rejected'> {
   const added = set.snapshots
-    .filter(({ id, imported }) => imported === undefined || id === set.current)
+    .filter((it) => isPublication(it) || it.id === set.current)
     .map((it) => ({ id: it.id, files: filesOf(it) }))
     .filter((it) => isRejectedBy(set, wanted, it));
   const all = [...(set.rejected ?? []), ...added];
@@ -53,12 +54,19 @@ export function rejectedBeside(
   return rejected.length > 0 ? { rejected } : {};
 }
 
-/** The rejected snapshot that has had exactly these files. */
-export function rejectionOf(
+/**
+ * The rejected snapshot that has had exactly these files, so that they may not be published.
+ * @param republish the id or the number of one whose files may be
+ */
+export function barringRejectionOf(
   set: SnapshotSet | undefined,
   found: Parameters<typeof filesOf>[0],
+  republish: string | undefined,
 ): NamedFiles | undefined {
-  return set?.rejected?.find(({ files }) => files === filesOf(found));
+  return set?.rejected?.find(
+    ({ id, files }) =>
+      files === filesOf(found) && republish !== id && republish !== String(partsOfId(id).number),
+  );
 }
 
 /** At the switch to format 13. A rollback is in force where a publication is newer than the current snapshot. */

@@ -39,6 +39,11 @@ export function filesOf({ digest, links = '' }: Files): string {
   return digest + links;
 }
 
+/** The staged snapshot that has exactly these files. */
+export function stagedWith(set: SnapshotSet | undefined, found: Files): SnapshotRecord | undefined {
+  return set?.snapshots.find((each) => each.isStaged && filesOf(each) === filesOf(found));
+}
+
 /**
  * An id whose own snapshot is gone means the oldest one with its files. That stays the oldest while it is held, so
  * each renewal and the release find the same hold.
@@ -54,7 +59,7 @@ export function resolveSnapshot(
   const own = set.snapshots.find(({ id, tags }) =>
     isNumber
       ? id.startsWith(`${name}-`)
-      : id === exact || tags?.some((tag) => !tag.isPin && tag.name === name),
+      : id === exact || tags?.some((tag) => !tag.isPin && !tag.isFormer && tag.name === name),
   );
   if (own) return { id: own.id, snapshot: own };
   const { number } = partsOfId(name);

@@ -73,7 +73,7 @@ export function snapshotLimitText(state: ClusterState, spec: RecordedSpec): stri
   }
   const own = state.snapshots.get(path)?.snapshots.filter((it) => countsFor(spec, it)) ?? [];
   // A snapshot that pushes out another adds nothing.
-  return own.length >= keepSnapshots ? undefined : sizeLimitText(state, owner);
+  return own.length >= keepSnapshots && !spec.stage ? undefined : sizeLimitText(state, owner);
 }
 
 /** Undefined if the principal may add a snapshot, a hold or a tag. */

@@ -16,7 +16,7 @@ import {
 } from '../records/job-record.ts';
 import { hashOfText } from '../../../base/collections/change-marks.ts';
 import { isPresent, type Member } from '../records/member.ts';
-import { IMPORT_END, SHARED_END } from '../../../base/model/snapshots/snapshot-path.ts';
+import { IMPORT_END, partsOfId, SHARED_END } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { PublishedSet, SnapshotRecord, SnapshotSet, SnapshotTag } from './snapshot-set.ts';
 import type { SnapshotSets } from './snapshot-sets.ts';
 
@@ -95,9 +95,31 @@ export function isHeldOrTagged({ holders, tags }: SnapshotRecord): boolean {
   return holders.length > 0 || tags !== undefined;
 }
 
-/** Its tags without those of pins. */
+/** The tags that name it: not those of pins, nor those that have moved on. */
 export function namedTagsOf({ tags = [] }: SnapshotRecord): SnapshotTag[] {
-  return tags.filter(({ isPin }) => !isPin);
+  return tags.filter(({ isPin, isFormer }) => !isPin && !isFormer);
+}
+
+export function hasStaged({ snapshots }: SnapshotSet): boolean {
+  return snapshots.some(({ isStaged }) => isStaged);
+}
+
+/** The id of the staged snapshot whose files the job has found, for as long as that is staged. */
+export function foundStagedBy(
+  { snapshots }: Pick<SnapshotState, 'snapshots'>,
+  { spec, stagedId }: JobRecord,
+): string | undefined {
+  return snapshots.get(spec.path)?.snapshots.find((it) => it.isStaged && it.id === stagedId)?.id;
+}
+
+/** Whether a load has made it the current one, or a promotion has. */
+export function isPublication({ imported, isStaged }: SnapshotRecord): boolean {
+  return imported === undefined && !isStaged;
+}
+
+/** Higher for the later of two publications. */
+export function rankOf({ id, rank }: Pick<SnapshotRecord, 'id' | 'rank'>): number {
+  return rank ?? partsOfId(id).number;
 }
 
 /** All that decides what readers get from the set: the id of its current snapshot, and its spaces. */
@@ -144,9 +166,10 @@ export function inLineOf({
 
 type Maker = Pick<RecordedSpec, 'owner' | 'from' | 'keepSnapshots'>;
 
-/** Whether the snapshot counts toward the number that a load keeps. Imports and publications count apart. */
+/** Whether the snapshot counts toward the number that a load keeps. Imports and publications count apart, and staged ones do not count. */
 export function countsFor({ owner = '', from }: Maker, snapshot: SnapshotRecord): boolean {
-  return snapshot.madeBy === owner && (snapshot.imported === undefined) === (from === undefined);
+  const isAlike = from ? snapshot.imported !== undefined : isPublication(snapshot);
+  return snapshot.madeBy === owner && isAlike;
 }
 
 /** The snapshots that a further import pushes out. Readers keep the current one, and the way back from it. */

@@ -47,6 +47,10 @@ export interface SnapshotTag {
   /** The principal. Empty for a pin without an owner. */
   readonly by: string;
   readonly isPin?: true;
+  /** The tag has moved from this snapshot to another one. From format 13 on. */
+  readonly isFormer?: true;
+  /** The selectors of the peers that keep a copy for the tag. From format 13 on. Never empty. */
+  readonly on?: readonly string[];
 }
 
 /** The bytes that a snapshot has in common with others of its directory, with all copies: see `addedBytesOf`. */
@@ -86,6 +90,10 @@ export interface SnapshotRecord extends Copies {
   readonly shared?: SharedBytes;
   /** Newer ones of its maker have pushed it out: it goes with its last holder or tag. Never the current one. */
   readonly isSurplus?: true;
+  /** It waits for its promotion, and is surplus until then: see `apply-stage.ts`. From format 13 on. */
+  readonly isStaged?: true;
+  /** Its place among the publications, if the number of its id does not give that. From format 13 on. */
+  readonly rank?: number;
 }
 
 /** The ids of snapshots with the same files: see `snapshot-ids.ts`. */
@@ -114,11 +122,11 @@ export interface NamedFiles {
 /** The snapshots of one root. */
 export interface SnapshotSet {
   readonly root: string;
-  /** Id of the snapshot that the root shows. From format 12 on, a root that has only imports may show none. */
+  /** Id of the snapshot that the root shows. From format 12 on, a root that has only imports or staged ones may show none. */
   readonly current?: string;
   /** See `../directory-owners.ts`. From format 7 on. */
   readonly owner?: string;
-  /** Oldest first; never empty. */
+  /** In the order in which they were made or promoted; never empty. */
   readonly snapshots: readonly SnapshotRecord[];
   /** From format 10 on. */
   readonly series?: readonly IdSeries[];

@@ -271,6 +271,7 @@ export async function specFor(use: Use, spec: JobSpec): Promise<JobSpec> {
     ...(await importOf(use, spec)),
     ...(isOwned && { owner: use.caller.name }),
     ...(spec.snapshot && use.caller.role !== 'admin' && { asOwner: true }),
+    ...(spec.moveTag && use.caller.role === 'admin' && { movesAnyTag: true }),
   };
 }
 
@@ -291,6 +292,7 @@ export function shownSpec({
   hasOneCopy: _one,
   sparesCached: _spares,
   evenPinned: _evenPinned,
+  movesAnyTag: _movesAny,
   ...spec
 }: JobSpec): JobSpec {
   return spec;

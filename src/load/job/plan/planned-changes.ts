@@ -6,7 +6,7 @@
  * whether anything differs.
  */
 import { hashOfText } from '../../../base/collections/change-marks.ts';
-import { errorText, type WireError } from '../../../base/errors.ts';
+import { errorText } from '../../../base/errors.ts';
 import type { FileChange } from '../../../base/model/reports/file-changes.ts';
 import type { ListPage } from '../../../stores/under-store.ts';
 import {
@@ -25,8 +25,8 @@ export interface ShownFiles {
   /** The id of the current snapshot. */
   readonly snapshot: string;
   readonly pages: FilePages;
-  /** Why the load may not publish these files. Absent: it may publish any, so they are not summed up. */
-  readonly whyWithheld?: (found: FileTotals) => WireError | undefined;
+  /** The warning if the load would not publish these files. Absent: it would publish any, so they are not summed up. */
+  readonly whyWithheld?: (found: FileTotals) => string | undefined;
 }
 
 export class PlannedChanges {
@@ -39,7 +39,7 @@ export class PlannedChanges {
   /** The digests of the listed files, less those of the shown ones. */
   #balance = 0;
   #totals: FileTotals;
-  #withheld: WireError | undefined;
+  #withheld: string | undefined;
   #hasOwnOrder = false;
   #isCut = false;
   #isWhole = false;
@@ -82,7 +82,7 @@ export class PlannedChanges {
   }
 
   get warning(): string | undefined {
-    if (this.#withheld) return `the load would fail: ${this.#withheld.message}`;
+    if (this.#withheld) return this.#withheld;
     const reason = this.#failure ?? 'the time of the plan was over';
     return this.found ? undefined : `it is not known what readers would see change: ${reason}`;
   }

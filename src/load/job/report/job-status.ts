@@ -173,6 +173,10 @@ export const jobStatus = named('JobStatus', {
     text,
     'the snapshot that the job has made, for as long as its files are kept',
   ),
+  stagedId: optional(
+    text,
+    'the snapshot that the job has staged, or the staged one whose files it has found. Such a job has published nothing',
+  ),
   state: choice(JOB_STATES),
   queuePlace: optional(count, 'position in the queue while the job waits to run; 1 is next'),
   bottleneck: optional(choice(BOTTLENECKS), 'what has limited the running job in the last seconds'),

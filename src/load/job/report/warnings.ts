@@ -3,6 +3,7 @@
  * promise or makes a load wait for, and deleted files that stay in the caches.
  */
 import type { WireError } from '../../../base/errors.ts';
+import { shell } from '../../../base/text/shell.ts';
 import { formatSize } from '../../../base/units.ts';
 import type {
   Fit,
@@ -142,6 +143,15 @@ export function pausedScheduleWarnings(state: ClusterState, { id, spec }: JobRec
   return [
     `the schedule of ${spec.path} stays paused by the rollback: to resume it, repeat this load with --every`,
   ];
+}
+
+export function stagedFilesText(root: string, id: string): string {
+  return `the store has exactly the files of the staged snapshot ${id}; to publish them, run: ${shell`ringload snapshot promote ${root} ${id}`}`;
+}
+
+export function stagedFileWarnings({ spec, stagedId }: JobRecord): string[] {
+  if (stagedId === undefined || spec.stage) return [];
+  return [`the load has published nothing: ${stagedFilesText(spec.path, stagedId)}`];
 }
 
 export const LACK_OF_ROOM = 'for lack of peers or room';

@@ -41,7 +41,7 @@ function wordsOf(spec: RecordedSpec, departure: Departure | undefined): string[]
       ? 'also get the files that were left out'
       : 'lose the files that it leaves out';
     warnings.push(
-      `snapshot ${id} was made with ${filtersOrNone(settings)}, and this load has ${filtersOrNone(spec)}, so all readers of ${spec.path} ${effect}`,
+      `snapshot ${id} was made with ${filtersOrNone(settings)}, and this load has ${filtersOrNone(spec)}, so ${spec.stage ? 'after its promotion ' : ''}all readers of ${spec.path} ${effect}`,
     );
   }
   if (fields.includes('when') && settings.when !== undefined) {

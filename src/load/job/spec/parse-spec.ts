@@ -97,6 +97,8 @@ export function parseSchedule(
     throw invalidArgument('from and every exclude each other: a lock file is one version');
   if (spec.republish !== undefined)
     throw invalidArgument('republish and every exclude each other: publish those files once');
+  if (spec.tag !== undefined)
+    throw invalidArgument('tag and every exclude each other: a tag names one version');
   if (spec.ifMissing) {
     throw invalidArgument(
       'ifMissing and every exclude each other: a schedule is there to load what has changed',
@@ -120,6 +122,7 @@ const NOT_WITH_FROM = [
   'ignoreNew',
   'reset',
   'republish',
+  'tag',
   'fit',
   'metadataOnly',
   'reload',
@@ -178,6 +181,8 @@ const EXCLUSIVE = [
   ['snapshot', 'keepDeleted'],
   ['when', 'ignoreNew'],
   ['ifMissing', 'republish'],
+  ['ifMissing', 'tag'],
+  ['stage', 'republish'],
 ] as const;
 
 function checkTogether(request: Request, given: Given): void {
@@ -190,8 +195,10 @@ function checkTogether(request: Request, given: Given): void {
   if (request.snapshot) refuseIfGiven(given, 'index', ONE_PATH_RULE);
   else
     for (const it of ['when', 'keepSnapshots'] as const) refuseIfGiven(given, it, 'needs snapshot');
-  for (const it of ['ignoreNew', 'reset', 'republish'] as const)
+  for (const it of ['ignoreNew', 'reset', 'republish', 'tag'] as const)
     if (request[it] && !request.snapshot) refuseIfGiven(given, it, 'needs snapshot');
+  for (const it of ['stage', 'moveTag'] as const)
+    if (request[it] && request.tag === undefined) refuseIfGiven(given, it, 'needs tag');
   if (request.from === undefined) refuseIfGiven(given, 'hold', 'needs from');
   // No rule can name the paths of an index file.
   if (given.has('index')) refuseIfGiven(given, 'keep', 'needs path or paths, not index');

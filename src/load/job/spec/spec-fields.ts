@@ -12,6 +12,7 @@ import * as z from 'zod';
 import { invalidArgument } from '../../../base/errors.ts';
 import { isUuid } from '../../../base/ids.ts';
 import { parseSelectors } from '../../../base/model/copies.ts';
+import { isTagName, TAG_RULE } from '../../../base/model/snapshots/snapshot-path.ts';
 import { durationOf, RULE_TIME_MAX_MS } from '../../../base/model/path-rule.ts';
 import { parseIsoTimeMs } from '../../../base/text/iso-time.ts';
 import { parseBytes } from '../../../base/units.ts';
@@ -244,7 +245,10 @@ const hold = z
     'with `from`: a holder that keeps the snapshot from its first moment, for 5 minutes or until its release',
   );
 
-const republish = lenient((value) => (typeof value === 'number' ? String(value) : value), text)
+export const republish = lenient(
+  (value) => (typeof value === 'number' ? String(value) : value),
+  text,
+)
   .refine(
     (id) => /^[1-9]\d{0,14}(?:-[0-9a-f]{12})?$/.test(id),
     'must be the id of a snapshot, or the number with which it begins',
@@ -255,8 +259,26 @@ const republish = lenient((value) => (typeof value === 'number' ? String(value) 
     'with `snapshot`: the id of a snapshot that a rollback has rejected. Without it, a load that finds exactly its files fails with `files_rejected`',
   );
 
+export const tagName = z.string(TAG_RULE).refine(isTagName, TAG_RULE);
+
 /** A schedule does not take these. */
-const SINGLE_FIELDS = { keep, ifMissing, from, hold, republish };
+const SINGLE_FIELDS = {
+  keep,
+  ifMissing,
+  from,
+  hold,
+  republish,
+  tag: tagName
+    .meta({ examples: ['v2'] })
+    .optional()
+    .describe(
+      'with `snapshot`: the snapshot gets this tag, and the tag gets the places of `on`. If the tag names other files, the load fails',
+    ),
+  moveTag: mode.describe('with `tag`: moves the tag from other files, as its maker or an admin'),
+  stage: mode.describe(
+    'with `tag`: the snapshot does not become the current one. Until it is promoted or removed, a load that finds exactly its files publishes nothing',
+  ),
+};
 
 export const jobRequest = fields('JobRequest', { ...LOAD_FIELDS, ...SINGLE_FIELDS }, ONE_SOURCE);
 export const scheduleRequest = fields('ScheduleRequest', { every, ...LOAD_FIELDS }, ONE_SOURCE);

@@ -48,6 +48,9 @@ export const jobSpec = named('JobSpec', {
   when: optional(text, 'relative to the path'),
   ignoreNew: optional(yes),
   republish: optional(text, 'a rejected snapshot whose files the load may publish'),
+  tag: optional(text, 'of its snapshot'),
+  moveTag: optional(yes),
+  stage: optional(yes),
   from: optional(
     object({
       file: described(text, 'its path in a store, or its name as it was sent'),
@@ -92,6 +95,8 @@ export interface JobSpec extends ValueOf<typeof jobSpec> {
   readonly evenPinned?: true;
   /** See `cluster/state/snapshots/directory-owners.ts`. A job or a schedule does not have it. */
   readonly asOwner?: true;
+  /** An admin has asked to move the tag, which may be another's. Clients neither send nor see it. */
+  readonly movesAnyTag?: true;
   /** See `withRemembered`. A job or a schedule does not have it. */
   readonly reset?: true;
   /** The request gets no follow-up, as in Alluxio. A job that was submitted does not have it. */

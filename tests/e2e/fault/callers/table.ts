@@ -189,6 +189,7 @@ export const ROUTES: Readonly<Record<Need, readonly string[]>> = {
     'POST /v1/schedules',
     'DELETE /v1/schedules/:id',
     'POST /v1/snapshots/rollback',
+    'POST /v1/snapshots/promote',
     'POST /v1/snapshots/remove',
     'POST /v1/snapshots/tag',
     'POST /v1/snapshots/untag',

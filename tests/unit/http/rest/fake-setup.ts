@@ -34,6 +34,7 @@ export const NO_SNAPSHOTS: HttpServices['snapshots'] = {
   expiryWarning: () => undefined,
   missing: () => Promise.resolve({ count: 0, examples: [] }),
   rollBack: () => Promise.resolve(),
+  promote: () => Promise.resolve(),
   handOver: () => Promise.resolve(),
   stayingWrites: () => Promise.resolve(undefined),
   remove: () => Promise.resolve(),

@@ -1,9 +1,10 @@
 /** The fields that the routes for snapshots and for named jobs share. */
 import * as z from 'zod';
-import { isTagName, TAG_RULE } from '../../../../base/model/snapshots/snapshot-path.ts';
+import { parseSelectors } from '../../../../base/model/copies.ts';
 import { parseDurationMs } from '../../../../base/units.ts';
 import { canonicalRoot } from '../../../../load/job/spec/canonical-path.ts';
 import { pathText } from '../../../../load/job/spec/fields.ts';
+import { tagName } from '../../../../load/job/spec/spec-fields.ts';
 
 const HOLD_MIN_MS = 1000;
 export const HOLD_DEFAULT_MS = 5 * 60_000;
@@ -17,10 +18,11 @@ export const path = pathText.transform((text) => canonicalRoot(text));
 export const id = z
   .string('must be the id of a snapshot, its number as text, a tag, or current')
   .describe('the id of a snapshot, the number that it begins with, a tag, or `current`');
-export const tag = z
-  .string(TAG_RULE)
-  .refine(isTagName, TAG_RULE)
-  .describe('a name that begins with a letter');
+export const tag = tagName.describe('a name that begins with a letter');
+const PLACES_RULE = 'must be a list of text';
+export const places = z
+  .array(z.string(PLACES_RULE).meta({ examples: ['role=serve'] }), PLACES_RULE)
+  .transform((given) => (given.length > 0 ? parseSelectors('on', given) : []));
 const HOLDER_RULE = `must be a name of 1 to ${HOLDER_MAX_LENGTH} characters`;
 export const holder = z
   .string(HOLDER_RULE)

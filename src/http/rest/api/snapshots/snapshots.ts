@@ -2,7 +2,8 @@
  * Routes for snapshots of directories: `/v1/snapshots`. A load with `snapshot` makes them.
  *
  * A caller sees and holds the snapshots of which it may read a part. It removes those that it has made, and
- * rolls back and removes the roots that it owns. It also removes its own tags. An admin does all that within all its paths.
+ * promotes in, rolls back and removes the roots that it owns. It also moves, places and removes its own tags.
+ * An admin does all that within all its paths.
  */
 import * as z from 'zod';
 import { invalidArgument, RingloadError } from '../../../../base/errors.ts';
@@ -12,6 +13,7 @@ import { shell } from '../../../../base/text/shell.ts';
 import { quoted } from '../../../../load/job/spec/canonical-path.ts';
 import { boolean, json, route, whole, type Route, type Call } from '../../route.ts';
 import { fields, flag, omissible, present } from '../../../../load/job/spec/fields.ts';
+import { republish } from '../../../../load/job/spec/spec-fields.ts';
 import * as schemas from '../../../../contract/schemas/snapshots.ts';
 import { mayUse, partsOf } from '../../../../read/rights/principal.ts';
 import { requireAdmin } from '../../access/use.ts';
@@ -26,6 +28,7 @@ import {
   hostOfJob,
   id,
   path,
+  places,
   start,
   tag,
 } from './snapshot-fields.ts';
@@ -79,6 +82,23 @@ export const SNAPSHOT_ROUTES = [
       const shown = await call.attempt.once(() => rollBack(call, path, id));
       return { ...shown, ...(await call.services.snapshots.stayingWrites(shown)) };
     },
+  }),
+
+  route('POST /v1/snapshots/promote', {
+    right: { role: 'load', paths: 'named' },
+    change: 'keyed',
+    summary:
+      'Publish a staged snapshot, as the end of a load does. Pauses no schedule and moves no job, and a rollback undoes it',
+    body: fields('SnapshotPromote', {
+      path,
+      id,
+      republish: republish.describe(
+        'the id of a snapshot that a rollback has rejected. Without it, the promotion of its files fails with `files_rejected`',
+      ),
+    }),
+    output: { 200: json(schemas.snapshot, 'the current snapshot') },
+    run: ({ body: { path, id, republish } }, call): Promise<SnapshotStatus> =>
+      call.attempt.once(() => promote(call, path, id, republish)),
   }),
 
   route('POST /v1/snapshots/remove', {
@@ -135,13 +155,36 @@ export const SNAPSHOT_ROUTES = [
     right: { role: 'load', paths: 'named' },
     change: 'keyed',
     summary:
-      'Give a snapshot a name, and keep it until that tag is removed. A name that another snapshot has is refused',
-    body: fields('SnapshotTag', { path, tag, id: omissible(id).describe('default: `current`') }),
+      'Give a snapshot a name, and keep it until that tag is removed. A name that another snapshot has is refused, unless it is to move',
+    body: fields('SnapshotTag', {
+      path,
+      tag,
+      id: omissible(id).describe(
+        'default: `current`. With `on` and without `move`, that of the tag if it exists',
+      ),
+      move: omissible(flag).describe(
+        'true moves the tag in one step, as its maker or an admin. It also keeps the snapshot that it leaves, until it moves again',
+      ),
+      on: omissible(places).describe(
+        "the tag's places, as `on` of a load: guests with these labels keep its snapshot. An empty list removes them",
+      ),
+    }),
     output: { 200: json(schemas.snapshot, 'the snapshot that has the tag') },
-    run: async ({ body: { path, tag: name, id = 'current' } }, call): Promise<SnapshotStatus> => {
+    run: async ({ body: { path, tag: name, id, move, on } }, call): Promise<SnapshotStatus> => {
       const tagged = await call.attempt.once(async () => {
-        const { snapshot } = named(call, await ofRoot(call, path), path, id);
-        return call.services.snapshots.tag(snapshot, { name, by: call.caller.name }, call.attempt);
+        const all = await ofRoot(call, path);
+        const known = all.flatMap(({ tags = [] }) => tags).find((each) => each.name === name);
+        const { by } = (move === true || on) && known ? known : { by: call.caller.name };
+        if (by !== call.caller.name)
+          requireAdmin(call, `${move ? 'move' : 'place'} the tag ${name}, which ${by} has made`);
+        const { snapshot } = named(
+          call,
+          all,
+          path,
+          id ?? (known && on && !move ? name : 'current'),
+        );
+        const tagging = { name, by, ...(move && { move }), ...(on && { on }) };
+        return call.services.snapshots.tag(snapshot, tagging, call.attempt);
       });
       call.note({ action: 'snapshot', subject: path, details: `tagged ${tagged} as ${name}` });
       return named(call, await ofRoot(call, path), path, tagged).snapshot;
@@ -187,14 +230,18 @@ export const SNAPSHOT_ROUTES = [
       const holder = { name, by: call.caller.name, leaseMs };
       if (job) return holdForJob(call, all, { path, id, job }, holder);
       const held = await call.attempt.once(() => {
-        const { tags: _, ...snapshot } = named(call, all, path, meant(call, path, id)).snapshot;
+        const {
+          tags: _,
+          formerTags: _former,
+          ...snapshot
+        } = named(call, all, path, meant(call, path, id)).snapshot;
         // A snapshot may have thousands of holders and tags, which each renewal would write to the log.
         return call.attempt.responding({ ...snapshot, holders: [] }, (attempt) =>
           call.services.snapshots.hold(snapshot, holder, attempt),
         );
       });
-      const { holders = [], tags } = all.find((each) => each.id === held.id) ?? {};
-      return { ...held, holders, ...(tags && { tags }) };
+      const { holders = [], tags, formerTags } = all.find((each) => each.id === held.id) ?? {};
+      return { ...held, holders, ...present({ tags, formerTags }) };
     },
   }),
 
@@ -281,15 +328,16 @@ async function holdForJob(
   throw new RingloadError('pending', message);
 }
 
-/** The snapshot that readers were on when these files were published, or else the next older one. */
+/** The snapshot that readers were on when these files were published, or else the next older one. For a staged one, the current one. */
 export function predecessorOf(
   all: readonly SnapshotStatus[],
-  { id, predecessor }: SnapshotStatus,
+  { id, predecessor, staged }: SnapshotStatus,
 ): SnapshotStatus | undefined {
+  if (staged) return all.find(({ current }) => current);
   const at = all.findIndex((each) => each.id === id);
   return (
     all.find((each) => each.id === predecessor) ??
-    all.findLast((each, index) => index < at && !each.imported)
+    all.findLast((each, index) => index < at && !each.imported && !each.staged)
   );
 }
 
@@ -313,6 +361,28 @@ async function rollBack(call: Call, root: string, id: string | undefined): Promi
   return shown;
 }
 
+async function promote(
+  call: Call,
+  root: string,
+  id: string,
+  rejected: string | undefined,
+): Promise<SnapshotStatus> {
+  const { services, caller } = call;
+  const { staged: _, ...wanted } = named(call, await ofRoot(call, root), root, id).snapshot;
+  const { count } = wanted.current ? { count: 0 } : await services.snapshots.missing(wanted);
+  if (count > 0) {
+    const message = `promote snapshot ${wanted.id} of ${root}: no reachable peer has ${count} of its files; bring the peers back, or stage it again`;
+    throw new RingloadError('snapshot_lost', message);
+  }
+  const asOwner = caller.role === 'admin' ? undefined : caller.name;
+  const promotion = present({ root, id: wanted.id, asOwner, republish: rejected });
+  const shown = await call.attempt.responding({ ...wanted, current: true }, (attempt) =>
+    services.snapshots.promote(promotion, attempt),
+  );
+  call.note({ action: 'snapshot', subject: root, details: `promoted ${shown.id}` });
+  return shown;
+}
+
 /** @returns only the ids unless a tag ends, which is also the form of the responses that earlier releases have stored */
 async function remove(
   call: Call,
@@ -327,7 +397,7 @@ async function remove(
   const removed = (one ? [one] : all).map((each) => each.id);
   const endedTags = all
     .filter((each) => removed.includes(each.id))
-    .flatMap(({ tags = [] }) => tags.map((each) => ({ root, ...each })));
+    .flatMap(({ tags = [] }) => tags.map(({ name, by }) => ({ root, name, by })));
   const response = await call.attempt.responding(
     endedTags.length > 0 ? { removed, endedTags } : removed,
     (attempt) => call.services.snapshots.remove(root, one?.id, force, attempt),
@@ -386,8 +456,11 @@ async function ofRoot(call: Call, root: string): Promise<readonly SnapshotStatus
 async function ofPublishedRoot(call: Call, root: string): Promise<readonly SnapshotStatus[]> {
   const all = await ofRoot(call, root);
   if (all.some(({ current }) => current)) return all;
-  const publish = shell`ringload load ${root} --from FILE --snapshot`;
-  const message = `${root} has only imports, and no current snapshot; to publish one, run: ${publish}`;
+  const staged = all.findLast((each) => each.staged);
+  const publish = staged
+    ? shell`ringload snapshot promote ${root} ${staged.id}`
+    : shell`ringload load ${root} --from FILE --snapshot`;
+  const message = `${root} has only ${staged ? 'staged snapshots' : 'imports'}, and no current snapshot; to publish one, run: ${publish}`;
   throw new RingloadError('conflict', message);
 }
 

@@ -33,6 +33,7 @@ import {
   noMatchWarning,
   partWarning,
   pausedScheduleWarnings,
+  stagedFileWarnings,
   refusalWarning,
   secondCopyWarnings,
   setbackWarning,
@@ -116,6 +117,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     departureWarningsOfJob(context.state, job),
     keptCountWarnings(job),
     pausedScheduleWarnings(context.state, job),
+    stagedFileWarnings(job),
     awaitedMarker === undefined ? [] : markerWarning(job.spec.path, awaitedMarker),
   ].flat();
   return {
@@ -123,6 +125,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     spec: brief ? briefly(job.spec as JobSpec) : (job.spec as JobSpec),
     ...(job.scheduleId !== undefined && { scheduleId: job.scheduleId }),
     ...snapshotOf(job, context.state),
+    ...(job.stagedId !== undefined && { stagedId: job.stagedId }),
     state: stateOf(job, run, context),
     ...(context.queuePlace !== undefined && { queuePlace: context.queuePlace }),
     ...(warnings.length > 0 && { warning: warnings.join('; ') }),
@@ -175,11 +178,14 @@ function stateOf(
 }
 
 function snapshotOf(job: JobRecord, state: ClusterState): Pick<JobStatus, 'snapshotId'> {
-  const set = state.snapshots.get(job.spec.path);
+  const { path, stage } = job.spec;
+  if (job.stagedId !== undefined && !stage) return {};
+  const set = state.snapshots.get(path);
+  const name = job.stagedId ?? String(job.snapshotNumber);
   const made =
     set?.snapshots.findLast(({ jobId }) => jobId === job.id) ??
     (job.state === 'SUCCEEDED' &&
-      (job.spec.from ? importOf(set, job.spec) : resolveSnapshot(set, String(job.snapshotNumber))));
+      (job.spec.from ? importOf(set, job.spec) : resolveSnapshot(set, name)));
   return made ? { snapshotId: made.id } : {};
 }
 

@@ -32,7 +32,11 @@ import { InventoryRound } from '../run/inventory-comparison.ts';
 import { JobLister, type JobListerOptions } from '../job-lister.ts';
 import { sumListing, type Listed } from '../../snapshots/settled-listing.ts';
 import { compileFilters } from '../../spec/file-filter.ts';
-import { currentOf, publishedSetOf } from '../../../../cluster/state/snapshots/snapshot-record.ts';
+import {
+  currentOf,
+  foundStagedBy,
+  publishedSetOf,
+} from '../../../../cluster/state/snapshots/snapshot-record.ts';
 import type { RingView } from '../../../../cluster/membership/ring-view.ts';
 import type { RangeMemory } from '../../../../versions/ranges/range-memory.ts';
 import type { ListPage } from '../../../../stores/under-store.ts';
@@ -77,9 +81,7 @@ export async function isStillCurrent(
   // An age means a later time by now, so the window may have other files.
   const spec = withCopies({ ...ran, ...asked }, ran);
   if (spec.reload || spec.verify || !isSame) return false;
-  // A load by hand may have published other files since.
-  const set = publishedSetOf(state(), spec.path);
-  if (spec.snapshot && (!set || currentOf(set).jobId !== jobId)) return false;
+  if (spec.snapshot && !isOutcomeInForce(state(), job)) return false;
   const pass = { jobId, run, term, pass: checkpoint.pass };
   const parts = { ...options, spec, signals, attempts: new Attempts(options) };
   const lister = new JobLister(parts);
@@ -99,6 +101,12 @@ export async function isStillCurrent(
     await new DeletedFiles(removal).run((after, limit) => lister.next(after, limit));
   }
   return checkpoint.epoch === state().epoch;
+}
+
+/** A load by hand may have published other files since, and a staged snapshot may be promoted or gone. */
+function isOutcomeInForce(state: ClusterState, job: JobRecord): boolean {
+  const set = publishedSetOf(state, job.spec.path);
+  return foundStagedBy(state, job) !== undefined || (!!set && currentOf(set).jobId === job.id);
 }
 
 /** Whether the files of the listing are those whose records the certificate counts. */

@@ -101,7 +101,7 @@ test('tags: a name stays on its files, also through repeats and the renewal by a
   const id = world.value(tag('paper'));
   t.is(world.publish('a').value(tag('paper')), id, 'a script may run twice');
   t.regex(world.refusal(tag('paper', 'bob')), /ann has made it/);
-  t.regex(world.publish('b').refusal(tag('paper')), /has the tag paper already.* untag /);
+  t.regex(world.publish('b').refusal(tag('paper')), /has the tag paper already.* with --move$/);
 
   world.value(tag('next'));
   const run = world.begin();

@@ -150,6 +150,7 @@ test('paths: every documented request that names a path refuses one of others', 
         ...('choice' in fields && { name: 'train', choice: 'current', start: '1' }),
         ...('outcome' in fields && { outcome: 'failed' }),
         ...('tag' in fields && { tag: 'paper' }),
+        ...('stage' in fields && { snapshot: true }),
         ...('to' in fields && { to: 'loader' }),
       };
       const append = { logId: 'id', version: '2', sizeBytes: 2, earlier: [] };
@@ -187,6 +188,7 @@ test('paths: the role load holds only on the paths that have it', async (t) => {
       ['POST', '/v1/cache/rules', { path, keep: '1h' }],
       ['POST', '/v1/snapshots/tag', { path, tag: 'paper' }],
       ['POST', '/v1/snapshots/rollback', { path }],
+      ['POST', '/v1/snapshots/promote', { path, id: 'paper' }],
       ['POST', '/v1/snapshots/remove', { path, all: true }],
       ['POST', `/v1/load?opType=submit&path=${path}`],
       ['POST', `/v1/load?opType=stop&path=${path}`],
