@@ -195,13 +195,15 @@ export function send(url: string, fuzz: FuzzRequest, agent: Agent): Promise<Fuzz
     const request = httpRequest(options, (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
-      response.on('error', reject);
       const type = response.headers['content-type'] ?? '';
       const answered = (): void => {
         const body = Buffer.concat(chunks).toString('utf8');
         resolve({ status: response.statusCode ?? 0, type, body });
       };
       response.on('end', answered);
+      // A tar has no way to refuse one file, so a batch ends early if it names one that is missing.
+      const mayBeCut = response.statusCode === 200 && type === 'application/x-tar';
+      response.on('error', mayBeCut ? answered : reject);
       // Events and changes have no end.
       const isChanges = response.statusCode === 200 && path.startsWith('/v1/files/changes');
       if (type === 'text/event-stream' || isChanges) {
