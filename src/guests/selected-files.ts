@@ -23,6 +23,7 @@ import {
   currentOf,
   setsAround,
   snapshotSetAt,
+  type SnapshotRecord,
 } from '../cluster/state/snapshots/snapshot-record.ts';
 import type { FilePage } from '../read/engine/door.ts';
 import type { LaterWrites } from '../read/snapshots/later-writes.ts';
@@ -51,6 +52,13 @@ export interface Scope {
   readonly fileCount?: number;
   /** A load waits for these files. That load has checked them, and has used stand-ins for unreachable owners. */
   readonly isOfFill?: true;
+  /** For a snapshot: the guest takes all its files, whatever the selections say. */
+  readonly isWhole?: true;
+}
+
+export function scopeOfSnapshot(root: string, snapshot: SnapshotRecord): Scope {
+  const { space, fileCount } = snapshot;
+  return { paths: [root], space, fileCount, copies: copiesOf(snapshot) };
 }
 
 export interface SelectedFilesOptions {
@@ -97,10 +105,8 @@ export class SelectedFiles {
     for (const selection of this.#selections) {
       const paths: string[] = [];
       for (const root of this.#rootsOf(selection)) {
-        for (const set of setsAround(state, root)) {
-          const { space, fileCount } = currentOf(set);
-          scopes.push({ paths: [set.root], space, fileCount, copies: copiesOf(currentOf(set)) });
-        }
+        for (const set of setsAround(state, root))
+          scopes.push(scopeOfSnapshot(set.root, currentOf(set)));
         if (await this.#mayShowPlainFiles(root)) paths.push(root);
       }
       if (paths.length > 0) scopes.push({ paths });
@@ -123,7 +129,8 @@ export class SelectedFiles {
     const hadRecords = await this.#hasRecords(scope);
     await this.#share(scope);
     let listed = await this.#takeFromRing(scope);
-    const stateOf = () => namesStateOf(this.#options, scope, listed, (it) => this.#queryOf(it));
+    const stateOf = () =>
+      namesStateOf(this.#options, scope, listed, (it) => this.#queryOf(it, scope));
     let found = isOfFill ? 'whole' : await stateOf();
     const absent = (): PeerId[] => [...new Set(listed.flatMap((each) => each.unanswered))];
     const hasGone = absent().length > 0 || roots.some((root) => hasLostMember(state.current, root));
@@ -212,8 +219,10 @@ export class SelectedFiles {
       paths: [root = ''],
     } = scope;
     if (!space || !copies || !(await sharing.mayShare(space, root))) return;
-    await this.#takeFromRing({ ...scope, space: undefined });
-    await sharing.share({ ...this.#queryOf(root), space }, copies);
+    // Loads keep only those of a guest's plain records current that the selections have.
+    const { isWhole: _, ...selected } = scope;
+    await this.#takeFromRing({ ...selected, space: undefined });
+    await sharing.share({ ...this.#queryOf(root, selected), space }, copies);
     names.recount(space);
   }
 
@@ -224,7 +233,10 @@ export class SelectedFiles {
     for (const root of this.#rootsOf(scope)) {
       const { members, isReachable } = placement();
       const unanswered = new Set(members.filter((peer) => !isReachable(peer)));
-      const { unequal, others } = await ownCopy.differences({ ...this.#queryOf(root), space });
+      const { unequal, others } = await ownCopy.differences({
+        ...this.#queryOf(root, scope),
+        space,
+      });
       let except = others;
       const list = async (request: ScanRequest): Promise<FilePage> => {
         const page = await listRecords(requestIn(space, request));
@@ -249,10 +261,10 @@ export class SelectedFiles {
     return listed;
   }
 
-  #queryOf(root: string): CopyQuery {
+  #queryOf(root: string, { isWhole }: Scope): CopyQuery {
     return {
       root,
-      choice: this.#options.names.choiceAt(root, this.#selections),
+      choice: isWhole ? undefined : this.#options.names.choiceAt(root, this.#selections),
       onStep: this.#step,
     };
   }
@@ -290,10 +302,10 @@ export class SelectedFiles {
    * A file is selected if the selectors in its record match this guest, or if it passes the filters of a
    * selection that follows its path.
    */
-  #selectedAmong(records: readonly FileRecord[], { isOfFill }: Scope): FileRecord[] {
+  #selectedAmong(records: readonly FileRecord[], { isOfFill, isWhole }: Scope): FileRecord[] {
     const { labels, changes } = this.#options;
     const selects = (record: FileRecord): boolean =>
-      isSelected(labels, record.on ?? []) || (!isOfFill && this.#isChosen(record));
+      isWhole ?? (isSelected(labels, record.on ?? []) || (!isOfFill && this.#isChosen(record)));
     return records.filter((record) => selects(record) && !changes.isFreed(record));
   }
 

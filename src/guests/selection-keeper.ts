@@ -1,7 +1,13 @@
 /**
- * Keeps the files on a guest that `--on` and `--replicas all` have selected for it. It walks through the
- * selections of the cluster state, the newest first. A walk begins when the guest starts, and when a load, a
- * free or a snapshot has changed a selection. A load that waits for the guest comes before all others.
+ * Keeps the files on a guest that `--on` and `--replicas all` have selected for it, and the snapshots that tags
+ * have placed there. A walk begins when the guest starts, and when a load, a free, a snapshot or a tag has changed
+ * any of that. What comes first in the walk gets the room:
+ *
+ * 1. the placed snapshots that are in use, first those to which a tag has moved (`placed-snapshots.ts`)
+ * 2. the loads that wait for the guest
+ * 3. the selections of the cluster state, the newest first
+ * 4. the loads that wait for it and only stage their snapshot, and the snapshots on trial
+ * 5. the snapshots that tags have left
  *
  * One loop carries out frees, checks marks, fetches names and copies segments, one after the other. So if a
  * record was requested before a mark or a free arrived, it is in the catalogue by the time that mark or free
@@ -26,12 +32,22 @@ import type { RingCopies } from './ring-copies.ts';
 import { SelectionWalk, type SelectionWalkOptions, type WalkTally } from './selection-walk.ts';
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { spaceOfPass } from '../cluster/state/snapshots/snapshot-record.ts';
+import {
+  placedIn,
+  placedSnapshotsOf,
+  type PlacedSnapshot,
+} from '../cluster/state/snapshots/placed-snapshots.ts';
 import type { FollowedState, GuestMarks } from '../versions/loads/guest-marks.ts';
 import type { ChangesInForce } from '../versions/changes-in-force.ts';
 import type { RecordChecker } from '../versions/checks/record-checker.ts';
 import type { RepairedCatalog } from '../versions/checks/repaired-catalog.ts';
 import type { KeptNames } from './kept-names.ts';
-import { SelectedFiles, type Scope, type SelectedFilesOptions } from './selected-files.ts';
+import {
+  scopeOfSnapshot,
+  SelectedFiles,
+  type Scope,
+  type SelectedFilesOptions,
+} from './selected-files.ts';
 import type { CopyProgress } from './copy-progress.ts';
 
 const RETRY_MIN_MS = 500;
@@ -75,6 +91,7 @@ export interface SelectionKeeperOptions extends SelectionWalkOptions, SelectedFi
 interface Fill {
   readonly name: string;
   readonly scope: Scope;
+  readonly isStaging: boolean;
   readonly beganMs: number;
   readonly ended: Promise<void>;
   readonly end: () => void;
@@ -105,7 +122,7 @@ export class SelectionKeeper {
       this.#follow(before, next, isSnapshot);
       before = next;
     });
-    marks.onMark = ({ paths }) => this.#changed(state.current, paths);
+    marks.onMark = ({ paths }) => this.#changed([state.current], paths);
     options.repaired.onDue(() => this.#walkAgain());
     fillCall.handle(async ({ jobId, run, pass, index = 0 }) => {
       const fill = state.lastEntry < index ? undefined : this.#fillOf(jobId, run, pass);
@@ -194,10 +211,12 @@ export class SelectionKeeper {
       space: spaceOfPass(job, pass),
       copies: copiesOf(job.spec),
       isOfFill: true,
+      ...(job.spec.stage && { isWhole: true }),
     };
     const fill: Fill = {
       name,
       scope,
+      isStaging: job.spec.stage === true,
       beganMs: this.#options.clock.nowMs(),
       ended,
       end,
@@ -215,13 +234,18 @@ export class SelectionKeeper {
     const changed = [...added.map(({ path }) => path), ...changedRoots(before, next)];
     for (const id of this.#fills.keys())
       if (!isActiveState(next.jobs.get(id)?.state ?? 'STOPPED')) this.#fills.delete(id);
-    if (hasGap || hasMemberReturned(before, next)) this.#walkAgain();
-    else if (changed.length > 0) this.#changed(before, changed);
+    const hasOtherPlaces = havePlacesChanged(before, next, this.#options.labels);
+    if (hasGap || hasOtherPlaces || hasMemberReturned(before, next)) this.#walkAgain();
+    else if (changed.length > 0) this.#changed([before, next], changed);
     else if (next.members !== before.members) this.retry();
   }
 
-  #changed(state: ClusterState, roots: readonly string[]): void {
-    const own = this.#options.names.selections(state).flatMap(({ paths }) => paths);
+  #changed(states: readonly ClusterState[], roots: readonly string[]): void {
+    const { names, labels } = this.#options;
+    const own = states.flatMap((state) => [
+      ...names.selections(state).flatMap(({ paths }) => paths),
+      ...placedSnapshotsOf(state, labels).map(({ root }) => root),
+    ]);
     if (own.some((path) => touches(roots, path))) this.#walkAgain();
     else this.#wake();
   }
@@ -274,12 +298,25 @@ export class SelectionKeeper {
   }
 
   async #walkAll(signal: StopSignal): Promise<boolean> {
-    const { progress, logger } = this.#options;
+    const { progress, logger, state, labels } = this.#options;
     const selected = new SelectedFiles(this.#options, signal);
     const fills = [...this.#fills.values()].reverse();
-    const scopes = await selected.scopes();
+    const placed = placedSnapshotsOf(state.current, labels);
+    const placedFor = (purpose: PlacedSnapshot['purpose']): Scope[] =>
+      placed
+        .filter((it) => it.purpose === purpose)
+        .map(({ root, snapshot }) => ({ ...scopeOfSnapshot(root, snapshot), isWhole: true }));
+    const scopes = [
+      ...placedFor('followed'),
+      ...placedFor('use'),
+      ...fills.filter(({ isStaging }) => !isStaging).map(({ scope }) => scope),
+      ...(await selected.scopes()),
+      ...fills.filter(({ isStaging }) => isStaging).map(({ scope }) => scope),
+      ...placedFor('trial'),
+      ...placedFor('former'),
+    ];
     const unlisted = new Map<Scope, RingloadError>();
-    for (const scope of [...fills.map((fill) => fill.scope), ...scopes]) {
+    for (const scope of scopes) {
       await selected
         .fetchNames(scope)
         .catch((thrown: unknown) => unlisted.set(scope, toRingloadError(thrown)));
@@ -305,14 +342,15 @@ export class SelectionKeeper {
       return failure;
     };
     try {
-      for (const fill of fills) {
+      for (const [at, scope] of scopes.entries()) {
         const before = { ...walk.tally };
-        const failure = await take(fill.scope);
-        endFill(fill, keptOutSince(before, walk), failure);
+        const failure = await take(scope);
+        const fill = fills.find((each) => each.scope === scope);
+        if (fill) endFill(fill, keptOutSince(before, walk), failure);
+        // Loads that wait are tried again without walking what comes after them.
+        const isLastFill = fill && !scopes.slice(at + 1).some(({ isOfFill }) => isOfFill);
+        if (isLastFill && fills.some(isCopying)) return false;
       }
-      // Loads that wait come first, so try them again without walking the older selections.
-      if (fills.some(isCopying)) return false;
-      for (const scope of scopes) await take(scope);
       walk.releaseEarlier();
     } finally {
       walk.end();
@@ -351,6 +389,20 @@ function endFill(fill: Fill, keptOut: readonly string[], failure: string | undef
   const reason = [keptOut, failure ?? []].flat().join(', and ');
   fill.result = reason === '' ? { state: 'complete' } : { state: 'incomplete', reason };
   fill.end();
+}
+
+function havePlacesChanged(
+  before: ClusterState,
+  next: ClusterState,
+  labels: readonly string[],
+): boolean {
+  const textOf = (set: Parameters<typeof placedIn>[0]): string =>
+    placedIn(set, labels)
+      .map(({ snapshot, purpose }) => snapshot.space + purpose)
+      .join();
+  return next.snapshots
+    .changesSince(before.snapshots)
+    .some((it) => textOf(it.before) !== textOf(it.after));
 }
 
 /** Whether a member that was down is on the ring again. It brings its records back. */

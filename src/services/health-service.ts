@@ -17,7 +17,7 @@ export interface HealthOptions {
   /** Why clients should not send requests here yet, or any more. Undefined if they may. */
   readonly obstacle: () => string | undefined;
   /** Undefined if this peer has all of the path. */
-  readonly lackOf: (path: string) => Promise<string | undefined>;
+  readonly lackOf: (path: string, snapshot?: string) => Promise<string | undefined>;
   /** Other troubles with which the peer still works. */
   readonly troubles: () => readonly string[];
   /** Why the cluster of this peer should take no loads. Undefined if it should. */
@@ -58,9 +58,9 @@ export class HealthService {
     return reasons;
   }
 
-  /** Undefined if this peer has all loaded files of the path on its own disk. */
-  lackOf(path: string): Promise<string | undefined> {
-    return this.#options.lackOf(path);
+  /** Undefined if this peer has all loaded files of the path on its own disk. @param snapshot a tag or an id */
+  lackOf(path: string, snapshot?: string): Promise<string | undefined> {
+    return this.#options.lackOf(path, snapshot);
   }
 
   /** @returns whether the peer was cut off at any moment since this call */

@@ -180,6 +180,7 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     copy: (slice, signal) => copyForReader({ cache, loader, copies }, slice, signal),
     readiness: {
       isCopying: () => keeper.isCopying && !context.order.currency.isCutOff,
+      labels,
       hasAllNames: async (path) => (await names.wholeAt(path)) !== undefined,
     },
     usage,

@@ -6,11 +6,12 @@
  * of them has gone and no change has touched it, also if the listing is slow or may lack files.
  *
  * A mixture of two loads is never ready (`unfinished-files.ts`). A guest that had all of a snapshot directory
- * stays ready for it while it copies another snapshot: its readers get the missing bytes from the ring.
+ * stays ready for it while it copies another snapshot: its readers get the missing bytes from the ring. So does one
+ * that had all of a tag's snapshot, while it copies the one to which that tag has moved.
  */
 import { pollUntil, within, type Clock } from '../../base/clock.ts';
 import { isInPart } from '../../base/model/part.ts';
-import { errorText } from '../../base/errors.ts';
+import { errorText, RingloadError } from '../../base/errors.ts';
 import type { FileRecord, Span } from '../../cache/file-catalog.ts';
 import { hashSegmentKey } from '../../cache/index/key-hash.ts';
 import type { SegmentCache } from '../../cache/segment-cache.ts';
@@ -37,12 +38,18 @@ import {
 } from '../../cluster/state/records/loaded-paths.ts';
 import { isOnRing } from '../../cluster/state/records/member.ts';
 import { setsAround, snapshotSetAt } from '../../cluster/state/snapshots/snapshot-record.ts';
+import { placedIn } from '../../cluster/state/snapshots/placed-snapshots.ts';
+import { resolveSnapshot } from '../../cluster/state/snapshots/snapshot-ids.ts';
 import type { CompileChoice } from '../../versions/copies/copy-responder.ts';
 import type { FileService, FilePage } from '../engine/door.ts';
 import type { KnownNames } from '../engine/listing/known-names.ts';
 import { keyOf } from '../engine/sources/segment-slice.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
+import {
+  livePathOf,
+  snapshotPathOf,
+  snapshotPlaceOf,
+} from '../../base/model/snapshots/snapshot-path.ts';
 import type { UnderStores } from '../../stores/under-store.ts';
 import type { ChangesInForce } from '../../versions/changes-in-force.ts';
 import { HeldSpans, type HeldSpansOptions, type WatchedCache } from './held-spans.ts';
@@ -61,6 +68,7 @@ export interface GuestReadiness {
   /** Whether the guest reaches the ring, and is on its way to all selected files. */
   readonly isCopying: () => boolean;
   readonly hasAllNames: (path: string) => Promise<boolean>;
+  readonly labels: readonly string[];
 }
 
 export interface PathReadinessOptions extends HeldSpansOptions {
@@ -83,6 +91,9 @@ interface Finding {
 }
 
 interface Probed {
+  readonly path: string;
+  /** A tag, an id or `current`. */
+  readonly name: string;
   search?: Promise<Finding> | undefined;
   changeCount: number;
   /** No search has found a file missing since one has found all. */
@@ -102,19 +113,23 @@ export class PathReadiness {
     this.#options = options;
     this.#held = new HeldSpans(options);
     const touch = (changed: string): void => {
-      for (const [root, probed] of this.#probed)
-        if (touches([changed], livePathOf(root))) probed.changeCount += 1;
+      for (const [, probed] of this.#probed)
+        if (touches([changed], livePathOf(probed.path))) probed.changeCount += 1;
     };
     options.changes.keepCurrent({ forget: touch, forgetBelow: touch });
   }
 
-  /** Undefined if this peer has the path. Probes that come together share one search. Never rejects. */
-  lackOf(path: string): Promise<string | undefined> {
-    return this.#lackOf(path).catch((thrown: unknown) => failureText(path, thrown));
+  /**
+   * Undefined if this peer has the path. Probes that come together share one search. Never rejects.
+   * @param name of the snapshot in which the path is meant
+   */
+  lackOf(path: string, name = 'current'): Promise<string | undefined> {
+    return this.#lackOf(path, name).catch((thrown: unknown) => failureText(path, thrown));
   }
 
-  async #lackOf(root: string): Promise<string | undefined> {
+  async #lackOf(path: string, name: string): Promise<string | undefined> {
     const { stores, state, clock } = this.#options;
+    const root = this.#rootOf({ path, name });
     // No file outside the mounts is served, even if it is cached.
     stores.storeOf(root);
     await this.#options.cache.confirmFiles();
@@ -123,22 +138,34 @@ export class PathReadiness {
     await pollUntil(clock, 2 * PATIENCE_MS, isOver);
     const job = firstLoadOf(state(), root);
     if (job) return `no load of ${root} has succeeded yet: job ${job.jobId} is ${job.state}`;
-    const probed = this.#probed.use(root) ?? { changeCount: 0, wasWhole: false };
-    this.#probed.set(root, probed);
-    const search = (probed.search ??= this.#steadySearch(root, probed)
+    const key = JSON.stringify([path, name]);
+    const probed = this.#probed.use(key) ?? { path, name, changeCount: 0, wasWhole: false };
+    this.#probed.set(key, probed);
+    const search = (probed.search ??= this.#steadySearch(probed)
       .catch((thrown: unknown): Finding => ({ lack: failureText(root, thrown), isUnsure: true }))
       .finally(() => (probed.search = undefined)));
     const first = await within(clock, PATIENCE_MS, search);
     if (first && !first.isUnsure) return first.lack;
-    return this.#isUnchanged(root, probed) ? undefined : (await search).lack;
+    return this.#isUnchanged(this.#rootOf(probed), probed) ? undefined : (await search).lack;
+  }
+
+  /** The path, or the same in the snapshot that the name means now. @throws not_found */
+  #rootOf({ path, name }: Pick<Probed, 'path' | 'name'>): string {
+    if (name === 'current') return path;
+    for (const set of this.#options.state().snapshots.covering(path)) {
+      const { id } = resolveSnapshot(set, name) ?? {};
+      if (id !== undefined) return snapshotPathOf(set.root, id) + path.slice(set.root.length);
+    }
+    throw new RingloadError('not_found', `it has no snapshot ${name}`);
   }
 
   /** A search across a switch of snapshots may have compared the files of one with the count of another. */
-  async #steadySearch(root: string, probed: Probed): Promise<Finding> {
+  async #steadySearch(probed: Probed): Promise<Finding> {
     for (;;) {
+      const root = this.#rootOf(probed);
       const shown = this.#snapshotsAt(root);
       const finding = await this.#search(root, probed);
-      if (shown === this.#snapshotsAt(root)) return finding;
+      if (shown === this.#snapshotsAt(this.#rootOf(probed))) return finding;
     }
   }
 
@@ -160,7 +187,10 @@ export class PathReadiness {
       }
       for (const record of page.files) {
         if (await this.#has(record)) continue;
-        isSwitching = record.snapshot !== undefined && this.#isSwitching(root, probed);
+        // The copy may have ended since the look at the file.
+        isSwitching =
+          record.snapshot !== undefined &&
+          (this.#isSwitching(root, probed) || (await this.#has(record)));
         if (isSwitching) continue;
         [probed.wasWhole, probed.whole] = [false, undefined];
         return { lack: `this peer does not have all of ${record.path}` };
@@ -208,6 +238,7 @@ export class PathReadiness {
     { wasWhole }: Probed,
   ): Promise<string | undefined> {
     const { state: stateNow, guest, names } = this.#options;
+    if (snapshotPlaceOf(root)) return undefined;
     const replaced = this.#replacedAt(root);
     if (replaced) return replaced;
     const counted = this.#countedLoadAt(root);
@@ -218,7 +249,7 @@ export class PathReadiness {
       return `only ${String(fileCount - found.lackingCount)} of the ${String(fileCount)} files that job ${jobId} has loaded are still cached`;
     }
     const state = stateNow();
-    const load = snapshotSetAt(state, livePathOf(root)) ? undefined : provedLoadOf(state, root);
+    const load = snapshotSetAt(state, root) ? undefined : provedLoadOf(state, root);
     if (!load) return undefined;
     const lost = changesWithin(state.changes, [root]).filter(
       ({ isLoss, path, number }) => isLoss && number > (provedLoadOf(state, path)?.number ?? 0),
@@ -233,7 +264,7 @@ export class PathReadiness {
   /** A file that the store has replaced is read through, so no listing of the caches has it. */
   #replacedAt(root: string): string | undefined {
     const state = this.#options.state();
-    if (snapshotSetAt(state, livePathOf(root))) return undefined;
+    if (snapshotSetAt(state, root)) return undefined;
     const isUnloaded = ({ path, lastWrite = 0 }: ChangeMark): boolean =>
       !snapshotSetAt(state, path) &&
       lastWrite > (provedLoadOf(state, isWithin(root, path) ? path : root)?.number ?? Infinity);
@@ -258,16 +289,20 @@ export class PathReadiness {
 
   #isSwitching(root: string, { wasWhole, wholeSnapshots }: Probed): boolean {
     const { state, guest } = this.#options;
-    if (!wasWhole || snapshotPlaceOf(root) || guest?.isCopying() !== true) return false;
+    if (!wasWhole || guest?.isCopying() !== true) return false;
+    const place = snapshotPlaceOf(root);
+    if (place) {
+      const placed = placedIn(state().snapshots.get(place.root), guest.labels);
+      return wholeSnapshots !== place.id && placed.some(({ snapshot }) => snapshot.id === place.id);
+    }
     // On a small disk the next snapshot takes the room of the current one.
     const isNextComing = activeJobsAround(state(), root).some(({ spec }) => spec.snapshot);
     return isNextComing || wholeSnapshots !== this.#snapshotsAt(root);
   }
 
   #snapshotsAt(root: string): string {
-    return setsAround(this.#options.state(), livePathOf(root))
-      .map(({ current }) => current)
-      .join();
+    const shown = setsAround(this.#options.state(), root).map(({ current }) => current);
+    return snapshotPlaceOf(root)?.id ?? shown.join();
   }
 
   /** Whether what the last search has found still holds. It asks nobody. */
@@ -285,7 +320,11 @@ export class PathReadiness {
     const jobs = activeJobsAround(state, live).flatMap((job) => [job.id, job.run, job.state]);
     const loads = recordsAround(state, live).flatMap((it) => [it.jobId, it.number, it.state]);
     const { watchedLossCount } = this.#options.cache;
-    return [changeCount, watchedLossCount, ...jobs, ...loads, this.#snapshotsAt(root)].join();
+    const place = snapshotPlaceOf(root);
+    // A snapshot may be removed, or get new records.
+    const named = place && resolveSnapshot(state.snapshots.get(place.root), place.id);
+    const snapshots = [this.#snapshotsAt(root), named?.snapshot.space];
+    return [changeCount, watchedLossCount, ...jobs, ...loads, ...snapshots].join();
   }
 
   /** Undefined if the last load has also counted files outside the path, or a client has written there since. */
@@ -316,16 +355,16 @@ function failureText(path: string, thrown: unknown): string {
 
 /** Until a load of the path has succeeded, the caches may know only some of its names. */
 function firstLoadOf(state: ClusterState, path: string): ReturnType<typeof unfinishedLoadOf> {
-  const live = livePathOf(path);
-  const records = recordsAround(state, live).filter(isForWholePaths);
+  if (snapshotPlaceOf(path)) return undefined;
+  const records = recordsAround(state, path).filter(isForWholePaths);
   const loaded = [
-    ...setsAround(state, live).map(({ root }) => root),
+    ...setsAround(state, path).map(({ root }) => root),
     ...records.flatMap((each) => (each.state === 'SUCCEEDED' ? each.paths : [])),
   ];
   // Loaded parts stand for the path only until somebody asks for all of it.
   const isAsked =
-    records.some(({ paths }) => paths.includes(live)) ||
-    activeJobsAround(state, live).some(({ spec }) => reachOf(spec).includes(live));
-  const hasSucceeded = loaded.some((root) => !isAsked || isWithin(root, live));
-  return hasSucceeded ? undefined : unfinishedLoadOf(state, live);
+    records.some(({ paths }) => paths.includes(path)) ||
+    activeJobsAround(state, path).some(({ spec }) => reachOf(spec).includes(path));
+  const hasSucceeded = loaded.some((root) => !isAsked || isWithin(root, path));
+  return hasSucceeded ? undefined : unfinishedLoadOf(state, path);
 }

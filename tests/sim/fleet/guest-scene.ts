@@ -134,8 +134,8 @@ export class Scene extends Fleet {
     return this.settle('a write', write());
   }
 
-  lackAt({ services }: FleetPeer, path = ROOT): Promise<string | undefined> {
-    return this.settle('a probe', services!.readiness.lackOf(path));
+  lackAt({ services }: FleetPeer, path = ROOT, name?: string): Promise<string | undefined> {
+    return this.settle('a probe', services!.readiness.lackOf(path, name));
   }
 
   async readAll(peer: FleetPeer): Promise<string> {

@@ -38,6 +38,8 @@ const KEYS_OF = {
   published: (set) => (isPublished(set) ? [prefixOf(set.root)] : []),
   bySpace: ({ snapshots }) => snapshots.map(({ space }) => space),
   held: ({ root, snapshots }) => (snapshots.some(({ holders }) => holders[0]) ? [root] : []),
+  placed: ({ root, snapshots }) =>
+    snapshots.some(({ tags, isStaged }) => isStaged ?? tags?.some(({ on }) => on)) ? [root] : [],
   byPrincipal: ({ root, snapshots }) => {
     const names = snapshots.flatMap(({ madeBy, holders, tags = [] }) => [
       madeBy,
@@ -151,6 +153,11 @@ export class SnapshotSets implements Iterable<[root: string, set: SnapshotSet]> 
     return byAge(beginningWith(this.#indexes.held, ''));
   }
 
+  /** The sets with a staged snapshot, or with a tag that has places. */
+  placed(): SnapshotSet[] {
+    return byAge(beginningWith(this.#indexes.placed, ''));
+  }
+
   /** The sets in which the principal has made a snapshot, or holds or has tagged one. */
   usedBy(principal: string): SnapshotSet[] {
     return byAge(beginningWith(this.#indexes.byPrincipal, principalKeyOf(principal)));
@@ -205,6 +212,7 @@ function indexesBy(indexOf: (name: keyof Indexes) => Index): Indexes {
     published: indexOf('published'),
     bySpace: indexOf('bySpace'),
     held: indexOf('held'),
+    placed: indexOf('placed'),
     byPrincipal: indexOf('byPrincipal'),
   };
 }

@@ -5,7 +5,9 @@ import { RETRY_AFTER_S } from '../problem.ts';
 import { replyText } from '../reply.ts';
 import { boolean, json, raw, route, type Route } from '../route.ts';
 import * as schemas from '../../../contract/schemas/cluster.ts';
-import { jobPathOf } from '../../../load/job/spec/canonical-path.ts';
+import { invalidArgument } from '../../../base/errors.ts';
+import { snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
+import { jobPathOf, quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { HttpServices } from '../services.ts';
 
 /** It checks no dependencies, because a restart of the peer would not repair a dependency. */
@@ -42,19 +44,27 @@ export const HEALTH_ROUTES = [
         .string()
         .optional()
         .describe('as check=reads, and this peer has all loaded files of the path on its own disk'),
+      snapshot: z
+        .string()
+        .optional()
+        .describe(
+          'with `path`: a tag or an id, whose files are meant. A guest that was ready for a tag stays so while it copies the snapshot to which that tag has moved',
+        ),
     },
     output: {
       200: json(schemas.readiness, 'ready'),
       503: json(schemas.readiness, 'not ready, and why'),
     },
-    run: async ({ check: asked, synced, path: given }, { ctx, deps }) => {
+    run: async ({ check: asked, synced, path: given, snapshot }, { ctx, deps }) => {
       const { health } = deps.services;
       const path = given === undefined ? undefined : jobPathOf(given);
       if (path !== undefined) requireUse(ctx.state.caller ?? NOBODY, path);
+      if (snapshot !== undefined && (path === undefined || snapshotPlaceOf(path)))
+        throw invalidArgument(`snapshot ${quoted(snapshot)} needs a path that is not versioned`);
       const check = path === undefined ? asked : 'reads';
       const ofPeer = health.notReadyReasons(check, synced);
       const lack =
-        path !== undefined && ofPeer.length === 0 ? await health.lackOf(path) : undefined;
+        path !== undefined && ofPeer.length === 0 ? await health.lackOf(path, snapshot) : undefined;
       // Everybody may ask, and the reason of a broken access file may quote a path.
       const shown = (text: string): string => textFor(ctx.state.caller ?? NOBODY, text);
       const reasons = (lack === undefined ? ofPeer : [lack]).map(shown);

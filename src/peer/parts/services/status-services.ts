@@ -101,7 +101,7 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
     currency,
     // No member waits for a guest.
     lag: () => (follower ? undefined : sync.lag()),
-    lackOf: (path) => readiness.lackOf(path),
+    lackOf: (path, snapshot) => readiness.lackOf(path, snapshot),
     clusterObstacle: () => cluster.second.obstacle() ?? cluster.oldPeers.obstacle(),
   });
   const support = new SupportService({

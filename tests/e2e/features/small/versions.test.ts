@@ -70,6 +70,39 @@ test.serial('tags: a team keeps a version by name, within its rights and its lim
 });
 
 test.serial(
+  'staging: the command stages a version, moves a tag to it and promotes it',
+  async (t) => {
+    const { path, keys } = stage.addFiles({ count: 1, sizeBytes: KIB, below: 'm/' });
+    t.teardown(() => as('ops', 'snapshot', 'remove', path, '--all', '--force'));
+    const load = (...words: string[]) => done('ops', 'load', path, '--snapshot', ...words);
+    const snapshot = (verb: string, ...words: string[]) =>
+      done('ops', 'snapshot', verb, path, ...words);
+    const size = async () => (await somePeer(stage).api.readFile(`s3://origin/${keys[0]}`)).length;
+    await load('--tag', 'prod');
+    stage.origin.objects.put(keys[0]!, 2 * KIB);
+    t.regex(await load('--tag', 'v2', '--stage'), /snapshot +\S+ \(staged\)/);
+    t.regex(await load(), /has published nothing.*ringload snapshot promote/);
+    t.regex(await snapshot('tag', 'prod', 'v2', '--move'), /the tag prod keeps snapshot/);
+    t.regex(await snapshot('list'), /\(current\).*\(was prod\).*\n.*\(staged\).* v2, prod /);
+    await t.throwsAsync(snapshot('tag', 'prod', '--on', 'no=one'), {
+      message: /no live peer has this label/,
+    });
+    await t.throwsAsync(done('modest', 'snapshot', 'promote', path, 'v2'), {
+      message: /only its owner ops/,
+    });
+    t.is(await size(), KIB);
+    t.regex(await snapshot('promote', 'v2'), /the current snapshot of/);
+    t.is(await size(), 2 * KIB);
+    await snapshot('rollback');
+    const [, id = ''] =
+      /--republish (\S+)/.exec((await as('ops', 'snapshot', 'promote', path, 'v2')).stderr) ?? [];
+    t.is(await size(), KIB);
+    await snapshot('promote', 'v2', '--republish', id);
+    t.is(await size(), 2 * KIB);
+  },
+);
+
+test.serial(
   'diff: it names what differs without the store, and a plan what readers would see',
   async (t) => {
     const path = 's3://origin/m/shared';
