@@ -10,6 +10,7 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { OWN_MODELS_FORMAT } from '../state/cluster-format.ts';
 import { hasSameLabels, type Announcement, type Member } from '../state/records/member.ts';
 import type { PeerNetwork } from '../peer-network.ts';
 import type { Proposer } from './consensus/proposer.ts';
@@ -95,14 +96,17 @@ export class Announcer {
   }
 
   #mustAnnounce(known: Member): boolean {
-    const { announcement } = this.#options;
+    const { announcement, state } = this.#options;
     const isLocated =
       known.generation === announcement.generation &&
       known.address === announcement.address &&
       known.state !== 'joining';
     if (!isLocated) return true;
     // An announcement would take back the leader's verdict that this peer is down.
-    return known.state !== 'down' && !hasSameLabels(known, announcement);
+    if (known.state === 'down') return false;
+    const lacksRepositories =
+      state.current.format >= OWN_MODELS_FORMAT && known.repositories !== announcement.repositories;
+    return lacksRepositories || !hasSameLabels(known, announcement);
   }
 
   async #announce(): Promise<number | undefined> {

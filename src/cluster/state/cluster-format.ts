@@ -64,6 +64,9 @@ export const TIMED_FORMAT = 13;
 /** The first format with staged snapshots, and with tags that move and have places. */
 const STAGES_FORMAT = 13;
 
+/** The first format in which members announce the directory of their own models. */
+export const OWN_MODELS_FORMAT = 13;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;

@@ -1,8 +1,9 @@
 /**
  * The repositories that the caches can serve: those of `hf://` mounts, and directories of another mount
- * that have the layout `PREFIX/org/name/file` (other types: `PREFIX/type/org/name/file`).
+ * that have the layout `PREFIX/org/name/file` (other types: `PREFIX/type/org/name/file`). Such a directory
+ * hides the hub's repository of its name (`own-names.ts`), and a tag of a snapshot hides the hub's revision.
  *
- * A repository at a revision is its index. The hub is asked only for what no load has brought, and where
+ * A repository of the hub at a revision is its index. The hub is asked only for what no load has brought, and where
  * it is slow or unreachable, the note of the last read tells which index the caches have. A commit is
  * found at any revision that is cached, because clients ask for a name once and then for its commit.
  */
@@ -14,7 +15,6 @@ import {
   type Principal,
 } from '../../read/rights/principal.ts';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
-import type { Clock } from '../../base/clock.ts';
 import { RingloadError, toRingloadError, type ErrorCode } from '../../base/errors.ts';
 import { chosenPath } from '../../base/model/snapshots/chosen-snapshots.ts';
 import { SharedResults } from '../../base/collections/shared-results.ts';
@@ -33,12 +33,16 @@ import {
 import { isAmong, isAtOrBelow } from '../../stores/path.ts';
 import { infoAttributes, infoIn, versionOf } from '../../stores/repository-index.ts';
 import type { HubFile, HubIndex, HubInfo } from '../../stores/repository-index.ts';
-import type { ApiResponse, UnderStores } from '../../stores/under-store.ts';
+import type { ApiResponse } from '../../stores/under-store.ts';
 import { HubIds } from './hub-ids.ts';
 import { orCached } from './patience.ts';
-import { folderOf, isCommit, openFolder, pinnedPathOf } from './repository.ts';
+import { OwnNames, type OwnNamesParts } from './own-names.ts';
+import { notLoaded, OwnRepositories, type OwnRefs } from './own-repositories.ts';
+import { SnapshotRevisions, type Commits } from './snapshot-revisions.ts';
+import type { SnapshotRevisionsParts } from './snapshot-revisions.ts';
+import { folderOf, isCommit, pinnedPathOf } from './repository.ts';
 import type { OpenRepository, Reader, RepositoryName } from './repository.ts';
-import { isUnreachable, type StoreReach } from '../../stores/reach.ts';
+import { isUnreachable } from '../../stores/reach.ts';
 
 /** Of all parsed indexes together. A larger one is kept alone. */
 const INDEX_KEPT_MAX_BYTES = 128 * 1024 * 1024;
@@ -54,19 +58,12 @@ const PUBLISHER_FIELDS = ['name', 'fullname', 'isVerified', 'trustedKernelPublis
 
 type HubRepository = Required<OpenRepository>;
 
-export interface HubParts {
-  readonly revisions: Pick<
-    Revisions,
-    'rootsOf' | 'recordOf' | 'keep' | 'unloaded' | 'isWhole' | 'lastFree'
-  >;
-  readonly stores: UnderStores;
-  readonly clock: Clock;
-  readonly reach: StoreReach;
-}
+export type HubParts = OwnNamesParts &
+  SnapshotRevisionsParts & {
+    readonly revisions: Pick<Revisions, 'recordOf' | 'keep' | 'unloaded' | 'isWhole' | 'lastFree'>;
+  };
 
 export interface HubSettings {
-  /** The prefix of repositories outside `hf://`; empty: there are none. */
-  readonly repositories: string;
   /** Larger files are offered by xet. */
   readonly xetThresholdBytes: number;
 }
@@ -74,8 +71,10 @@ export interface HubSettings {
 export class HubRepositories {
   readonly xetThresholdBytes: number;
   readonly ids: HubIds;
-  readonly #prefix: string;
   readonly #parts: HubParts;
+  readonly #snapshots: SnapshotRevisions;
+  readonly #own: OwnRepositories;
+  readonly #ownNames: OwnNames;
   /** By path, version, and the last free before they were read. */
   readonly #indexes: SharedResults<{ readonly sizeBytes: number; readonly parsed: HubIndex }>;
   /** By path, what this peer has noted. */
@@ -86,8 +85,10 @@ export class HubRepositories {
 
   constructor(settings: HubSettings, parts: HubParts) {
     this.xetThresholdBytes = settings.xetThresholdBytes;
-    this.#prefix = settings.repositories;
     this.#parts = parts;
+    this.#snapshots = new SnapshotRevisions(parts);
+    this.#own = new OwnRepositories(parts.clock, this.#snapshots);
+    this.#ownNames = new OwnNames(parts, this.#own);
     this.ids = new HubIds(parts);
     this.#indexes = new SharedResults(
       parts.clock,
@@ -100,8 +101,8 @@ export class HubRepositories {
   /** @throws ufs_not_found if there is no such repository or revision; path_not_mounted, ufs_* */
   async open(reader: Reader, name: RepositoryName): Promise<OpenRepository> {
     const hasOrg = name.id.includes('/');
-    if (!isRepositoryId(name.id))
-      throw new RingloadError('ufs_not_found', 'no repository has such a name');
+    const own = await this.#ownFolderOf(name);
+    if (own !== undefined) return this.#own.open(reader, name, own);
     let failure = new RingloadError(
       'ufs_not_found',
       `no repository in the stores is known as '${name.id}': write org/name`,
@@ -111,23 +112,31 @@ export class HubRepositories {
     } catch (thrown) {
       failure = elsewhere(thrown);
     }
-    const folder = `${this.#prefix}/${folderOf(name)}`;
-    if (hasOrg && this.#prefix !== '' && mayUse(reader.caller, folder)) {
-      const repository = await openFolder(reader, name, folder);
-      if (repository) return repository;
-      if (failure.code !== 'ufs_not_found') {
-        const message = `repository ${name.id}: no file of ${folder} is loaded: load it first`;
-        if (failure.code === 'forbidden') throw new RingloadError('ufs_not_found', message);
-        failure = new RingloadError('path_not_mounted', message);
-      }
+    const folder = this.#ownNames.foldersOf(name).find((each) => mayUse(reader.caller, each));
+    if (folder !== undefined && failure.code !== 'ufs_not_found') {
+      if (failure.code === 'forbidden') throw notLoaded(name, folder);
+      failure = new RingloadError('path_not_mounted', notLoaded(name, folder).message);
     }
     if (hasOrg && failure.code !== 'path_not_mounted') throw failure;
     const id = await this.#presentId(name);
     if (typeof id !== 'string' || !id.includes('/') || id === name.id) throw failure;
+    if ((await this.#ownNames.folderOf({ ...name, id })) !== undefined) throw failure;
     return this.#openHub(reader, { ...name, id }).catch((thrown: unknown) => {
       // The present name is not for a caller without the right to it.
       throw toRingloadError(thrown).code === 'forbidden' ? failure : thrown;
     });
+  }
+
+  /** Undefined: the name is not own. @throws as {@link open} */
+  async ownRefs(reader: Reader, name: RepositoryName): Promise<OwnRefs | undefined> {
+    const own = await this.#ownFolderOf(name);
+    return own === undefined ? undefined : this.#own.refs(reader, name, own);
+  }
+
+  /** The commits of the tags that the snapshots of a repository of the hub have. */
+  async snapshotTags(reader: Reader, plain: string): Promise<ReadonlyMap<string, string>> {
+    if (!(await this.#hasSnapshots(reader, plain))) return new Map();
+    return this.#snapshots.tagsOf(plain, indexCommits(reader));
   }
 
   /** The file of exactly this commit. @throws ufs_* */
@@ -212,19 +221,52 @@ export class HubRepositories {
     }
   }
 
+  async #ownFolderOf(name: RepositoryName): Promise<string | undefined> {
+    if (isRepositoryId(name.id)) return this.#ownNames.folderOf(name);
+    throw new RingloadError('ufs_not_found', 'no repository has such a name');
+  }
+
   async #openHub(reader: Reader, name: RepositoryName, mayMove = true): Promise<HubRepository> {
     const { revision } = name;
     const plain = `hf://${folderOf(name)}`;
+    const kept = await this.#snapshotAt(reader, plain, revision);
+    if (kept !== undefined)
+      return this.#opened(reader, plain, await reader.files.find(`${kept}/${HUB_INDEX_FILE}`));
     const root = revision === DEFAULT_REVISION ? plain : `${plain}@${encodeURIComponent(revision)}`;
     const opened = isCommit(revision)
       ? await this.#atCommit(reader, plain, revision, mayMove)
       : await this.#at(reader, plain, root);
     const id = mayMove ? movedTo(opened) : undefined;
     if (id === undefined) return opened;
+    const own = await this.#ownNames.folderOf({ ...name, id }).catch(toRingloadError);
+    if (own !== undefined) return this.#openHub(reader, name, false);
     return this.#openHub(reader, { ...name, id }, false).catch((thrown: unknown) => {
       if (!isUnreachable(thrown)) elsewhere(thrown);
       return this.#openHub(reader, name, false);
     });
+  }
+
+  /** The snapshot of the repository that the revision names. `main` needs none, because its ordinary path shows it. */
+  async #snapshotAt(reader: Reader, plain: string, revision: string): Promise<string | undefined> {
+    // The number of a snapshot is not enough, because a revision of the hub may be a number too.
+    if (revision === DEFAULT_REVISION || /^\d{1,39}$/.test(revision)) return undefined;
+    if (!mayUse(reader.caller, plain)) return undefined;
+    const snapshots = this.#snapshots;
+    if (!isCommit(revision))
+      return (await this.#hasSnapshots(reader, plain))
+        ? snapshots.named(plain, revision)
+        : undefined;
+    // The hub has the commit of a snapshot that is lost.
+    return snapshots
+      .find(plain, indexCommits(reader), (commit) => commit === revision)
+      .catch(() => undefined);
+  }
+
+  /** If so, this peer knows their tags afterwards. */
+  async #hasSnapshots({ caller }: Reader, plain: string): Promise<boolean> {
+    if (!mayUse(caller, plain) || this.#snapshots.rootsOf(plain).length === 0) return false;
+    await this.#snapshots.catchUp();
+    return true;
   }
 
   /** @param mayMove true: `main` of a renamed repository is returned at any commit */
@@ -397,6 +439,19 @@ function movedTo({ id, hub: { index, info } }: HubRepository): string | undefine
   const present = info?.['id'];
   const isOther = typeof present === 'string' && present !== id && present.includes('/');
   return isOther && isRepositoryId(present) && index.loadedBy === undefined ? present : undefined;
+}
+
+/** The version of an index is its commit. */
+function indexCommits({ files }: Reader): Commits {
+  const at = (root: string): Promise<string | undefined> =>
+    files.find(`${root}/${HUB_INDEX_FILE}`).then(
+      ({ version }) => (isCommit(version) ? version : undefined),
+      (thrown: unknown) => {
+        if (toRingloadError(thrown).code !== 'ufs_not_found') throw thrown;
+        return undefined;
+      },
+    );
+  return { view: '', at };
 }
 
 async function readIndex(files: FileSource, index: MarkedFile): Promise<HubIndex> {

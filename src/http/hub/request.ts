@@ -7,6 +7,7 @@ import type { HubFile } from '../../stores/repository-index.ts';
 import type { HttpContext, HttpDeps } from '../rest/context.ts';
 import { foreignRoute, type Route, type RouteContext, type RouteName } from '../rest/route.ts';
 import { hubErrorFields } from './errors.ts';
+import type { OwnRefs } from './own-repositories.ts';
 import type { HubRepositories } from './repositories.ts';
 import {
   pinnedPathOf,
@@ -71,10 +72,11 @@ export async function opened(request: HubRequest, name = nameIn(request)): Promi
   try {
     return { ...request, name, repository: await repositories.open(reader, name) };
   } catch (thrown) {
-    const { code, message } = toRingloadError(thrown);
+    const { code, message, details } = toRingloadError(thrown);
     // A repository that is outside all mounts does not exist for clients.
     if (code !== 'ufs_not_found' && code !== 'path_not_mounted') throw thrown;
     const exists =
+      details['lacksRevision'] === true ||
       message.includes('RevisionNotFound') ||
       (revision !== DEFAULT_REVISION &&
         !message.includes('RepoNotFound') &&
@@ -83,6 +85,16 @@ export async function opened(request: HubRequest, name = nameIn(request)): Promi
           .then(Boolean, () => false)));
     throw missing(ctx, exists ? 'RevisionNotFound' : 'RepoNotFound', message);
   }
+}
+
+/** Undefined: the name in the URL is not own. */
+export async function ownRefsOf(request: HubRequest): Promise<OwnRefs | undefined> {
+  const { ctx, reader, repositories } = request;
+  return repositories.ownRefs(reader, nameIn(request)).catch((thrown: unknown) => {
+    const { code, message } = toRingloadError(thrown);
+    if (code !== 'ufs_not_found' && code !== 'path_not_mounted') throw thrown;
+    throw missing(ctx, 'RepoNotFound', message);
+  });
 }
 
 export async function findFile(

@@ -4,6 +4,7 @@
  * the hub's API as `huggingface_hub` reads it.
  */
 import { RingloadError } from '../../base/errors.ts';
+import { livePathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
 import { DEFAULT_REVISION, PREFIXED_TYPES } from '../../stores/hub/kind.ts';
 import {
   essentialsOf,
@@ -24,10 +25,10 @@ import { type RepositoryAdvice } from '../rest/doors/thread-doors.ts';
 import { routeOf } from '../rest/middleware.ts';
 import type { Route, RouteContext, RouteName } from '../rest/route.ts';
 import { parseJsonObject } from '../../contract/strict-json.ts';
-import { folderOf, isCommit, type OpenRepository } from './repository.ts';
+import { folderOf, isCommit } from './repository.ts';
 import type { HubRepositories } from './repositories.ts';
 import { API_PATHS, findFile, hubRoute, missing, nameIn, opened, originOf } from './request.ts';
-import type { Asked, HubRequest } from './request.ts';
+import { ownRefsOf, type Asked, type HubRequest } from './request.ts';
 import { xetFields, xetHashesOf, xetRoutes } from './xet/routes.ts';
 import { whileUnreachable } from './errors.ts';
 import { RESOLVE } from './file-url.ts';
@@ -38,6 +39,7 @@ const TREE_PAGE_FILES = 10_000;
 /** The advice for a serving thread has the version of every file. */
 const ADVISED_MAX_FILES = 20_000;
 
+type Ref = Readonly<Record<'name' | 'ref' | 'targetCommit', string>>;
 type Respond = (asked: Asked) => object | Promise<object | undefined>;
 
 export function hubRoutes(repositories: HubRepositories, grants: SignedGrants): readonly Route[] {
@@ -57,7 +59,7 @@ export function hubRoutes(repositories: HubRepositories, grants: SignedGrants): 
       route(`POST ${api}/paths-info/:revision`, describePaths),
       route(`GET ${api}/commits/:revision`, listCommits),
       hubRoute(`GET ${api}/refs`, repositories, listRefs),
-      route(`GET ${api}/auth-check`, checkAccess),
+      hubRoute(`GET ${api}/auth-check`, repositories, checkAccess),
     ]),
     route(`GET ${full}`, describe),
     route(`GET ${short}`, describe),
@@ -169,8 +171,29 @@ async function listCommits({ ctx, repositories, repository }: Asked): Promise<ob
   return reported.value as object;
 }
 
-/** The hub's branches and tags, each at the commit that this cluster serves for it. */
 async function listRefs(request: HubRequest): Promise<object> {
+  const own = await ownRefsOf(request);
+  if (!own) return listHubRefs(request);
+  const { main: targetCommit } = own;
+  const main = { name: DEFAULT_REVISION, ref: `refs/heads/${DEFAULT_REVISION}` };
+  return refsOf([targetCommit === undefined ? [] : [{ ...main, targetCommit }]], own.tags);
+}
+
+/** @param lists in the order of `REF_LISTS` @param tags of snapshots, which hide other refs of their names */
+function refsOf(lists: readonly (readonly Ref[])[], tags: ReadonlyMap<string, string>): object {
+  const added = [...tags].map(([name, targetCommit]) => {
+    return { name, ref: `refs/tags/${name}`, targetCommit };
+  });
+  return Object.fromEntries(
+    REF_LISTS.map((list, at) => {
+      const refs = (lists[at] ?? []).filter(({ name }) => list === 'converts' || !tags.has(name));
+      return [list, list === 'tags' ? [...refs, ...added] : refs];
+    }),
+  );
+}
+
+/** The hub's branches and tags, each at the commit that this cluster serves for it. */
+async function listHubRefs(request: HubRequest): Promise<object> {
   const { ctx, reader, repositories } = request;
   const named = nameIn(request);
   const plain = `hf://${folderOf(named)}`;
@@ -189,7 +212,6 @@ async function listRefs(request: HubRequest): Promise<object> {
   for (const [name, { version, loadedBy }] of cached) {
     if (isCommit(version) && (loadedBy !== undefined || !reported)) served.set(name, version);
   }
-  type Ref = Readonly<Record<'name' | 'ref' | 'targetCommit', string>>;
   const ofHub = (reported?.value ?? {}) as Partial<Record<string, readonly Ref[]>>;
   const lists = REF_LISTS.map((list) =>
     (ofHub[list] ?? []).map((ref) => {
@@ -205,11 +227,13 @@ async function listRefs(request: HubRequest): Promise<object> {
       /^refs\/(pr|convert)\/(.+)/.exec(name) ?? [];
     lists[list === 'pr' ? 3 : list === 'convert' ? 2 : 0]?.push({ name: short, ref, targetCommit });
   }
-  return Object.fromEntries(REF_LISTS.map((list, at) => [list, lists[at]]));
+  return refsOf(lists, await repositories.snapshotTags(reader, repository.hub?.plain ?? plain));
 }
 
 /** What a load has brought can be read, whatever the hub says by now. */
-async function checkAccess({ repositories, repository }: Asked): Promise<object> {
+async function checkAccess(request: HubRequest): Promise<object> {
+  if (await ownRefsOf(request)) return {};
+  const { repositories, repository } = await opened(request);
   const { hub } = repository;
   const isGated = hub && (Boolean(hub.info?.['gated']) || !isCommit(hub.index.version));
   if (isGated && hub.index.loadedBy === undefined)
@@ -223,29 +247,45 @@ async function send(asked: Asked): Promise<undefined> {
   const name = restOf(ctx, 'file');
   const file = fileIn(repository.files, name);
   if (!file) throw missing(ctx, 'EntryNotFound', `the repository has no file '${name}'`);
-  if (asked.reader.caller.snapshots === undefined) advise(ctx, repository, name);
+  if (redirectToCommit(asked)) return undefined;
+  if (asked.reader.caller.snapshots === undefined) advise(asked, name);
   const mirroredPath = repository.hub && `${repository.root}/${file.path}`;
   const { path, found } = await findFile(asked, file).catch((thrown: unknown) => {
     throw whileUnreachable(thrown, mirroredPath);
   });
   const fields = ctx.method === 'HEAD' ? xetFields(asked, name, found) : [];
-  leaveToThread(ctx, { path, hub: { commit: repository.commit, found, mirroredPath, fields } });
+  const { commit, hub } = repository;
+  leaveToThread(ctx, { path, hub: { commit, isOwn: !hub, found, mirroredPath, fields } });
   return undefined;
 }
 
+/**
+ * `huggingface_hub` takes a file's id from a HEAD, and then gets the bytes from where that has led. If a tag moved in
+ * between, it would keep the wrong bytes under this id for ever. So it is led to the commit, as on the hub itself.
+ */
+function redirectToCommit({ ctx, name, repository: { root, commit } }: Asked): boolean {
+  const [, prefix, encoded = ''] = RESOLVE.exec(ctx.state.path) ?? [];
+  const isLibrary = ctx.method === 'HEAD' && ctx.get('User-Agent').includes('hf_hub/');
+  if (!isLibrary || !prefix || name.revision === commit || !snapshotPlaceOf(root)) return false;
+  ctx.status = 307;
+  ctx.set('Location', prefix.replace(/[^/]+\/$/, `${commit}/`) + encoded);
+  return true;
+}
+
 /** Lets the serving thread find the further files of the repository by itself. */
-function advise(
-  ctx: RouteContext,
-  { root, commit, files, hub }: OpenRepository,
-  name: string,
-): void {
+function advise({ ctx, name: { revision }, repository }: Asked, name: string): void {
+  const { commit, files, hub } = repository;
+  const isPinned = revision === commit;
+  // A thread notices a publication at the ordinary path. It cannot notice that a tag has moved.
+  const root = revision === DEFAULT_REVISION ? livePathOf(repository.root) : repository.root;
+  if (!isPinned && snapshotPlaceOf(root)) return;
   const [, prefix = '', encoded = ''] = RESOLVE.exec(ctx.state.path) ?? [];
   if (ctx.method === 'HEAD' || decodeURIComponent(encoded) !== name) return;
   if (files.length > ADVISED_MAX_FILES) return;
   const versions = new Map(files.map((file) => [file.path, versionOf(file)]));
-  const isPinned = !hub || isCommit(ctx.params['revision'] ?? '');
-  const index = isPinned ? undefined : { path: hub.index.path, version: hub.index.version };
-  const advice: RepositoryAdvice = { prefix, route: routeOf(ctx), root, commit, versions, index };
+  const index = hub && !isPinned ? { path: hub.index.path, version: hub.index.version } : undefined;
+  const route = routeOf(ctx);
+  const advice: RepositoryAdvice = { prefix, route, root, commit, isOwn: !hub, versions, index };
   threadOf(ctx)?.advise(advice);
 }
 

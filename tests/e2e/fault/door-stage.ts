@@ -135,7 +135,8 @@ export async function openDoorStage(more: More = {}) {
   };
   await admit(more.principals ?? []);
   const hub = await TestHub.start();
-  const workerPorts = [await freePort(), await freePort(), await freePort()];
+  // The last one is for a guest.
+  const workerPorts = [await freePort(), await freePort(), await freePort(), await freePort()];
   const stage = await Stage.open({
     token: 'admin',
     mountsAt: () => [

@@ -395,7 +395,7 @@ const HTTP_DOWNLOAD_MAX_BYTES = 50e9;
 export const hf = z.strictObject({
   repositories: text({
     description:
-      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf, in addition to those of the stores of the hub. Only loaded files are served, except in a live store.',
+      'Directory whose subdirectories org/name and datasets/org/name are served as repositories at /hf. Each hides the repository of the hub that has its name. Only loaded files are served, except in a live store. All peers and guests also serve the directories that the members have here.',
     default: '',
     defaultText: 'none',
     placeholder: 'uri',

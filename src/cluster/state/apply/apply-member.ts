@@ -12,6 +12,7 @@ import {
   DECISIONS_FORMAT,
   FIRST_FORMAT,
   newerFormat,
+  OWN_MODELS_FORMAT,
   readsFormat,
   startsOf,
 } from '../cluster-format.ts';
@@ -236,8 +237,13 @@ function pickAnnouncement(state: ClusterState, announced: Announcement): Announc
   if (labels !== undefined && !areLabels(labels)) {
     return `peer ${id} may have up to ${String(LABEL_MAX_COUNT)} labels, each ${LABEL_FORM}`;
   }
+  const repositories: unknown =
+    state.format >= OWN_MODELS_FORMAT ? announced.repositories : undefined;
+  if (repositories !== undefined && typeof repositories !== 'string') {
+    return `the directory of the own models of peer ${id} has to be a text`;
+  }
   const basic = { id, address, dataEndpoint, weight, zone, capacityBytes, generation };
-  const known = labels ? { ...basic, labels } : basic;
+  const known = { ...basic, ...(labels && { labels }), ...(repositories && { repositories }) };
   if (reads === undefined) return known;
   if (!Number.isSafeInteger(reads.format) || reads.format < FIRST_FORMAT) {
     return `peer ${id} announces the cluster format ${String(reads.format)}, which is not a format`;

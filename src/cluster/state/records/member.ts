@@ -20,6 +20,8 @@ export interface Announcement {
   readonly zone: string;
   /** `LABEL=VALUE`, sorted. Absent: none. The state holds them from cluster format 5 on. */
   readonly labels?: readonly string[];
+  /** The directory of its own models, as `hf.repositories` has it. The state holds it from cluster format 13 on. */
+  readonly repositories?: string;
   /** Bytes that the peer's cache can hold. */
   readonly capacityBytes: number;
   /** Start generation of the last process of this peer that announced itself. */
@@ -70,6 +72,16 @@ export function isReplaced(
 
 export function hasSameLabels(a: Announcement, b: Announcement): boolean {
   return a.labels?.join(',') === b.labels?.join(',');
+}
+
+/**
+ * The directories of own models: this peer's, and then those of the members. So a peer without the setting does not
+ * take an own name to the hub.
+ * @param own empty: it has none
+ */
+export function repositoryPrefixesOf(members: ReadonlyMap<PeerId, Member>, own: string): string[] {
+  const announced = [...members.values()].filter(isPresent).flatMap((it) => it.repositories ?? []);
+  return [...new Set([own, ...announced.sort()])].filter((prefix) => prefix !== '');
 }
 
 /** Whether the member belongs to the cluster, alive or not. */

@@ -5,6 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { ByteRange } from '../../../base/http/byte-range.ts';
+import { livePathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { versionOf, type HubFile } from '../../../stores/repository-index.ts';
 import type { OpenRepository } from '../repository.ts';
@@ -22,7 +23,7 @@ export function fileIdOf(
 }
 
 export function lastingPathOf({ hub, root }: OpenRepository, name: string): string {
-  return `${hub?.plain ?? root}/${name}`;
+  return `${hub?.plain ?? livePathOf(root)}/${name}`;
 }
 
 export function idIn(repository: OpenRepository, file: HubFile): string {

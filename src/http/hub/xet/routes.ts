@@ -13,6 +13,7 @@
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { parseRange, resolveRange, type ByteRange } from '../../../base/http/byte-range.ts';
 import type { Field } from '../../../base/http/header-map.ts';
+import { livePathOf, snapshotPlaceOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import type { FileRecord } from '../../../cache/file-catalog.ts';
 import { checkFilePath, quoted } from '../../../load/job/spec/canonical-path.ts';
 import { DEFAULT_REVISION } from '../../../stores/hub/kind.ts';
@@ -134,7 +135,7 @@ async function reconstruct(asked: Asked, grants: SignedGrants, version: 1 | 2): 
   const issue = issuerOf(asked, grants);
   const base = `${addressOf(asked, 'xet')}/xorbs/${id}`;
   // With the path, the request for a xorb need not list the directory.
-  const path = encodeURIComponent(lastingPathOf(repository, file.path));
+  const path = encodeURIComponent(`${repository.root}/${file.path}`);
   const more = repository.hub ? '' : `&path=${path}`;
   const terms: object[] = [];
   const sources: Record<string, object[]> = {};
@@ -195,7 +196,7 @@ async function findVersion(request: HubRequest): Promise<FoundFile> {
   const given = ctx.state.query.get('path');
   if (given !== undefined) {
     const path = checkFilePath(given);
-    return matching(path, { path, found: await reader.files.find(path) });
+    return matching(livePathOf(path), { path, found: await reader.files.find(path) });
   }
   const asked = await opened(request);
   const file = await fileOf(asked);
@@ -222,9 +223,10 @@ function rangeIn(text: string, sizeBytes: number): ByteRange {
   throw invalidArgument(`xorb ${quoted(text)} ${rule}`);
 }
 
-/** A directory is read at `main`, because its commit ends when any of its files changes. */
-function lastingRevisionOf({ name, repository }: Asked): string {
-  return repository.hub ? name.revision : DEFAULT_REVISION;
+/** A snapshot is read at its commit. Any other directory is read at `main`, because its commit ends with any change. */
+function lastingRevisionOf({ name, repository: { root, commit, hub } }: Asked): string {
+  if (snapshotPlaceOf(root)) return commit;
+  return hub ? name.revision : DEFAULT_REVISION;
 }
 
 function addressOf(asked: Asked, route: 'xet' | 'xet-read-token'): string {

@@ -21,6 +21,7 @@ import type { MarkedFile } from '../../../read/engine/records/store-lookups.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import { pageError } from '../../alluxio/worker/windows.ts';
 import { hubErrorFields, whileUnreachable } from '../../hub/errors.ts';
+import { ownFileIdOf } from '../../hub/own-file-id.ts';
 import { NOSNIFF, requestIdOf } from '../middleware.ts';
 import { contentResponse, minimalStat, prefersMinimal, type ContentRequest } from './content.ts';
 import { jsonResponse, problemResponse } from './listings.ts';
@@ -39,6 +40,8 @@ export interface Named extends Pick<ContentRequest, 'window'> {
 /** A file of a repository at a commit. */
 interface HubFile {
   readonly commit: string;
+  /** The repository is a directory, so the file's ETag is not its version. */
+  readonly isOwn: boolean;
   /** By the advice of a route: the file has to be in this version, or else the route has to find it. */
   readonly version?: string;
   /** As the route has found it. */
@@ -160,7 +163,9 @@ export class RestFileRequest implements FileRequest, FoundResponder {
 
   #content(record: FileRecord): FileResponse {
     const { isHead, headers } = this.#asker;
-    return this.#sent(contentResponse(record, { isHead, headers, window: this.#named.window }));
+    const { hub, window } = this.#named;
+    const tagged = hub?.isOwn ? { ...record, version: ownFileIdOf(record) } : record;
+    return this.#sent(contentResponse(tagged, { isHead, headers, window }));
   }
 
   #sent({ status, headers, fixed, range, bytes }: FileResponse): FileResponse {

@@ -51,10 +51,17 @@ export interface RepositoryAdvice {
   readonly route: string;
   readonly root: string;
   readonly commit: string;
+  /** It is a directory, and no repository of the hub. */
+  readonly isOwn: boolean;
   /** Of the files of that commit, by name. */
   readonly versions: ReadonlyMap<string, string>;
   /** Present for a branch or tag of the hub: it is at that commit while its index has this version. */
   readonly index?: { readonly path: string; readonly version: string } | undefined;
+}
+
+interface KeptAdvice extends RepositoryAdvice {
+  readonly sinceMs: number;
+  isRenewing?: true;
 }
 
 /** What a route gives back to the thread. Plain values. */
@@ -70,7 +77,7 @@ export interface DoorParts {
 }
 
 const BY_ID = /^\/v1\/(chunk|range|file|head|tail)\/([0-9a-fA-F]{64})(?:\/page\/([^/]+))?$/;
-/** After this time one request goes to the route, which renews the advice. */
+/** After this time one request goes to the route to renew the advice. After twice this time all do. */
 const ADVICE_RENEW_MS = 2000;
 const REPOSITORY_MAX_COUNT = 32;
 const BATCH_ROUTE = '/v1/files/batch';
@@ -84,9 +91,7 @@ export class ThreadDoors {
   readonly #nowMs: () => number;
   readonly #logger: Logger;
   readonly #versionOf: (path: string) => string | undefined;
-  readonly #repositories = new BoundedMap<string, RepositoryAdvice & { sinceMs: number }>(
-    REPOSITORY_MAX_COUNT,
-  );
+  readonly #repositories = new BoundedMap<string, KeptAdvice>(REPOSITORY_MAX_COUNT);
   #counted: CountedRequests[] = [];
 
   constructor(settings: DoorSettings, { nowMs, logger, versionOf }: DoorParts) {
@@ -265,16 +270,17 @@ export class ThreadDoors {
     const [, prefix = '', encoded = ''] = RESOLVE.exec(path) ?? [];
     const repository = this.#repositories.get(prefix);
     if (!repository || !mayUse(principal, repository.root)) return undefined;
-    const { route, root, commit, versions, index } = repository;
+    const { route, root, commit, isOwn, versions, index } = repository;
     if (index && this.#versionOf(index.path) !== index.version) return undefined;
-    if (this.#nowMs() - repository.sinceMs > ADVICE_RENEW_MS) {
-      repository.sinceMs = this.#nowMs();
+    const ageMs = this.#nowMs() - repository.sinceMs;
+    if (ageMs > (repository.isRenewing ? 2 : 1) * ADVICE_RENEW_MS) {
+      repository.isRenewing = true;
       return undefined;
     }
     const name = decodeURIComponent(encoded);
     const version = versions.get(name);
     if (version === undefined) return undefined;
-    return { route, path: `${root}/${name}`, hub: { version, commit } };
+    return { route, path: `${root}/${name}`, hub: { version, commit, isOwn } };
   }
 
   /** Clients that send only the id of a file, or a path of Alluxio, need the route. */

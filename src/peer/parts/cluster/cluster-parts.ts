@@ -102,7 +102,7 @@ function announcementOf(
   { local, settings }: Pick<Wiring, 'local' | 'settings'>,
   address: string,
 ): Announcement {
-  const { peer } = settings.config;
+  const { peer, hf } = settings.config;
   const { peerId, generation } = local.identity;
   return {
     id: peerId,
@@ -111,6 +111,7 @@ function announcementOf(
     weight: peer.weight,
     zone: peer.zone,
     ...(peer.labels.length > 0 && { labels: sortedSet(peer.labels) }),
+    ...(hf.repositories !== '' && { repositories: hf.repositories }),
     capacityBytes: local.cache.figures.configuredBytes,
     generation,
     reads: { format: CLUSTER_FORMAT, generation },

@@ -11,6 +11,7 @@ import { ringRangesOf } from '../../../versions/sums/ring-sums.ts';
 import { SnapshotService } from '../../../services/snapshots/snapshot-service.ts';
 import { VerifyService } from '../../../services/verify-service.ts';
 import { snapshotSetAt } from '../../../cluster/state/snapshots/snapshot-record.ts';
+import { repositoryPrefixesOf } from '../../../cluster/state/records/member.ts';
 import type { RulesInForce } from '../../../cluster/state/rule-book.ts';
 import { HubRepositories } from '../../../http/hub/repositories.ts';
 import { PlannedTasks } from '../../../load/job/owner/planned-tasks.ts';
@@ -26,7 +27,7 @@ import type { ChangeParts } from '../write/change-parts.ts';
 
 interface Context {
   readonly wiring: Wiring;
-  readonly order: Pick<ChangeParts, 'steps' | 'laterWrites'>;
+  readonly order: Pick<ChangeParts, 'steps' | 'laterWrites' | 'currency'>;
   readonly readLink: ReadLink;
   readonly repair: Pick<RepairParts, 'risks' | 'ranges' | 'keeper'>;
   readonly rules: RulesInForce;
@@ -225,13 +226,14 @@ export function openLoadServices(context: Context): LoadServices {
 
 function openRepositories({
   wiring,
+  order: { currency },
   readLink,
   reads: { files },
 }: Context): Pick<LoadServices, 'repositories' | 'revisions'> {
   const { settings, local, cluster } = wiring;
   const { state, ring, calls } = cluster;
   const { stores, clock } = local;
-  const { load } = settings.config;
+  const { load, hf } = settings.config;
   const revisions = new Revisions({
     endpointOf: cluster.endpointOf,
     clock,
@@ -244,7 +246,11 @@ function openRepositories({
     lastChange: () => state.current.changes.last,
     segmentSizeBytes: load.segmentSizeBytes,
   });
-  const repositories = new HubRepositories(settings.config.hf, {
+  const repositories = new HubRepositories(hf, {
+    prefixes: () => repositoryPrefixesOf(state.current.members, hf.repositories),
+    state: () => state.current,
+    files,
+    currency,
     stores,
     clock,
     reach: local.reach,

@@ -49,6 +49,38 @@ test('hub: cached directories are repositories', async (t) => {
   t.is(old.headers.get('x-repo-commit'), info.sha);
 });
 
+test("hub: a file's id is its ETag, differs from that of another file of its version, and stays with it", async (t) => {
+  await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
+  const put = (name: string, version: string) =>
+    server.services.files.files.set(`s3://b/models/org/name/${name}`, {
+      bytes: Buffer.from(name),
+      version,
+    });
+  const url = (name: string) => `${server.url}/hf/org/name/resolve/main/${name}`;
+  const ids = async (): Promise<string[]> => {
+    const tree = await fetch(`${server.url}/hf/api/models/org/name/tree/main`);
+    const entries = (await tree.json()) as { path: string; oid: string }[];
+    for (const { path, oid } of entries)
+      for (const method of ['HEAD', 'GET', 'GET'])
+        t.is((await fetch(url(path), { method })).headers.get('etag'), `"${oid}"`);
+    return entries.map(({ oid }) => oid);
+  };
+  put('part-1', 'same');
+  put('part-2', 'same');
+  const [one, two] = await ids();
+  t.not(one, two);
+  put('part-2', 'other');
+  const later = await ids();
+  t.deepEqual([later[0] === one, later[1] === two], [true, false]);
+
+  const statusWith = async (headers: Record<string, string>) =>
+    (await fetch(url('part-1'), { headers })).status;
+  t.is(await statusWith({ range: 'bytes=1-', 'if-range': `"${one}"` }), 206);
+  t.is(await statusWith({ 'if-match': `"${two}"` }), 412);
+  const plain = await fetch(`${server.url}/v1/files/content?path=s3://b/models/org/name/part-1`);
+  t.is(plain.headers.get('etag'), '"same"');
+});
+
 test('hub: an upload and other calls that are no reads are told where to go', async (t) => {
   await using server = await TestServer.start({ repositories: fakeRepositories('s3://b/models') });
   for (const [method, target, isTold] of [

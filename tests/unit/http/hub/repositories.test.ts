@@ -21,7 +21,7 @@ function findLate(record: object): Promise<unknown> {
   const parts = { clock: systemClock, revisions: { recordOf } };
   const reader = { files: { find: () => refused } };
   const repository = { root: ROOT, hub: { plain: ROOT } };
-  return new HubRepositories({ repositories: '', xetThresholdBytes: 0 }, parts as never).find(
+  return new HubRepositories({ xetThresholdBytes: 0 }, parts as never).find(
     reader as never,
     repository as never,
     FILE,

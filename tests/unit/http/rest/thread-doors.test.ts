@@ -26,7 +26,7 @@ function advised() {
   });
   doors.principals = undefined;
   doors.advise({
-    ...{ prefix: PREFIX, route: 'hub', root: 'hf://org/model', commit: 'c1' },
+    ...{ prefix: PREFIX, route: 'hub', root: 'hf://org/model', commit: 'c1', isOwn: false },
     versions: new Map([['a b', 'one']]),
     index: { path: 'hf://org/model/index', version: 'first' },
   });
@@ -53,4 +53,12 @@ test('hub door: one request renews old advice while the others go on', (t) => {
   const { state, match } = advised();
   state.nowMs = 2001;
   t.deepEqual([match()?.path, match()?.path], [undefined, RECORD.path]);
+});
+
+test('hub door: advice that the route does not renew ends', (t) => {
+  const { state, match } = advised();
+  state.nowMs = 2001;
+  match();
+  state.nowMs = 4002;
+  t.deepEqual([match(), match()], [undefined, undefined]);
 });
