@@ -40,6 +40,7 @@ import type { PeerReply } from './exchange.ts';
 import { type ClientOptions, type CallOptions, PeerCaller } from './peer-caller.ts';
 import { call, readReport, send, type Call, type Routes } from './route-calls.ts';
 import { lockCalls } from './lock-calls.ts';
+import { repositoryCalls } from './repository-calls.ts';
 import { forced, type Forced, scheduleCalls, setupCalls, snapshotCalls } from './setup-calls.ts';
 import { usage, type Usage } from '../contract/schemas/usage.ts';
 import type { PathLoad, UnfinishedLoad } from '../load/job/report/path-load.ts';
@@ -75,6 +76,7 @@ export class RingloadClient implements AsyncDisposable {
   readonly schedules: ReturnType<typeof scheduleCalls>;
   readonly snapshots: ReturnType<typeof snapshotCalls>;
   readonly lockFiles: ReturnType<typeof lockCalls>;
+  readonly repositories: ReturnType<typeof repositoryCalls>;
   readonly setup: ReturnType<typeof setupCalls>;
   readonly recovery = {
     plan: () => this.#value(call('GET /v1/cluster/recovery', cluster.recoveryPlan, {})),
@@ -114,6 +116,7 @@ export class RingloadClient implements AsyncDisposable {
 
   constructor(options: ClientOptions) {
     this.#caller = new PeerCaller(options);
+    this.repositories = repositoryCalls(this.#caller);
     this.schedules = scheduleCalls(this.#caller);
     this.snapshots = snapshotCalls(this.#caller);
     this.lockFiles = lockCalls(this.#caller);

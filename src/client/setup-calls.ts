@@ -39,6 +39,9 @@ export const snapshotCalls = (caller: PeerCaller) => ({
     const request = call('GET /v1/snapshots', snapshots.snapshotList, { path, id });
     return (await send(caller, request)).snapshots.at(0);
   },
+  /** As `named`, with whether a leader has confirmed it. */
+  lookUp: (input: { readonly path: string; readonly id: string }) =>
+    send(caller, call('GET /v1/snapshots', snapshots.snapshotList, input)),
   /** Those that reads at and below the path get now. A peer of 0.9.0 tells none. */
   shown: async (path: string) => {
     const request = call('GET /v1/snapshots/shown', snapshots.shownSnapshots, { path });

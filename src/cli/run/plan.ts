@@ -5,11 +5,13 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { isAtOrBelow, parsePath } from '../../stores/path.ts';
+import { placeOf as hubPlaceOf } from '../../stores/hub/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { SubmitRequest } from '../../client/client.ts';
 import { parseOwnLoad } from '../commands/loads/load-request.ts';
 import { parseTimeoutMs } from '../context.ts';
 import { CommandInput } from '../input.ts';
+import { isOfHub } from '../text/reader-addresses.ts';
 import {
   checkClusterOptions,
   type ClusterPlan,
@@ -98,7 +100,7 @@ export async function planOf(input: CommandInput, env: NodeJS.ProcessEnv): Promi
     ...(wanted && { cluster: await clusterPlanOf(input, env, wanted) }),
     stores: storesOf(
       [...ownLoads, ...ownWrites, ...storedLocks.map(({ from }) => namedPathOf('--load', from))],
-      input.flag('hub'),
+      input.flag('hub') && !isCluster,
     ),
     load: submit,
     locks,
@@ -257,6 +259,13 @@ export function flagOf({ isWritten }: Pick<Folder, 'isWritten'>): string {
 /** Whether the job's own peers make a snapshot. */
 export function makesSnapshot({ load, locks }: Plan): boolean {
   return load.snapshot === true || locks.length > 0;
+}
+
+/** The loaded paths that the job's own peers serve to the hub's clients. One of the hub keeps its name. */
+export function ownRepositoriesOf({ hasHub, load }: Plan): string[] {
+  const paths = hasHub ? (load.paths ?? [load.path ?? []].flat()) : [];
+  const ofHub = paths.flatMap((path) => hubPlaceOf(path)?.name ?? []);
+  return paths.filter((path) => !isOfHub(path) && !ofHub.some((name) => path.endsWith(`/${name}`)));
 }
 
 export function hasWrites({ folders }: Plan): boolean {

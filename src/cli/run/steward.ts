@@ -20,6 +20,7 @@ import { flagOf, type Folder, type Plan, requireSameTerms, termsOf } from './pla
 import { poll } from './poll.ts';
 import { Services, warn } from './services.ts';
 import { jobAccess } from './on-cluster/job-access.ts';
+import { jobHubVariables } from './on-cluster/job-hub.ts';
 import { StandingCluster } from './on-cluster/standing-cluster.ts';
 import { Tasks } from './tasks.ts';
 import {
@@ -165,9 +166,12 @@ class Steward {
     await cluster.onMounted();
     const paths = await cluster.pathsOf(ids);
     await using client = cluster.connect(services.options.signal);
+    const hub = plan.hasHub ? await jobHubVariables(cluster, services.options, wanted, paths) : {};
+    const others = Object.entries(process.env).filter(([name]) => !(name in hub));
     return {
       ...cluster.accessVariables,
-      ...(await jobAccess(client, wanted, paths, this.#terminal)),
+      ...(await jobAccess(client, wanted, paths, this.#terminal, Object.fromEntries(others))),
+      ...hub,
       RINGLOAD_SNAPSHOT: ids.join(','),
       RINGLOAD_SNAPSHOT_PATH: paths.join(','),
     };

@@ -7,7 +7,7 @@ const ID = { name: '[id]', description: 'id of a snapshot, its number, or a tag'
 export const snapshot: CommandSpec = {
   name: 'snapshot',
   summary:
-    'versions of a whole directory, made by load --snapshot: list, tag, promote, diff, rollback, hand-over, remove',
+    'versions of a whole directory, made by load --snapshot: list, tag, promote, resolve, diff, rollback, hand-over, remove',
   examples: [
     { line: 'snapshot list s3://bucket/data', does: 'its snapshots, each with its versioned path' },
     { line: 'snapshot rollback s3://bucket/data', does: 'switch back to the previous snapshot' },
@@ -89,6 +89,27 @@ export const snapshot: CommandSpec = {
       ],
       run: async (context, input) =>
         (await import('./snapshot.ts')).runSnapshotPromote(context, input),
+    },
+    {
+      name: 'resolve',
+      summary:
+        "print the versioned path of a tag's snapshot, or its commit: a name that stays when the tag moves",
+      examples: [
+        { line: 'snapshot resolve s3://bucket/data paper', does: 'for an S3 client' },
+        {
+          line: 'snapshot resolve s3://models/org/name prod --commit',
+          does: "the revision for the hub's clients",
+        },
+      ],
+      arguments: [
+        { ...PATH, description: `${PATH.description}, or a path below it` },
+        { ...ID, description: `${ID.description}; default: the current snapshot` },
+      ],
+      options: [
+        { flags: '--commit', description: "print the commit of this model at the hub's routes" },
+      ],
+      run: async (context, input) =>
+        (await import('./snapshot-resolve.ts')).runSnapshotResolve(context, input),
     },
     {
       name: 'diff',

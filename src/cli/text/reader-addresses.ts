@@ -28,3 +28,8 @@ export function hubEndpointOf(member: Reached): string {
 export function isOfHub(path: string): boolean {
   return kindOf(path) === HUB;
 }
+
+/** For a directory to which a peer gives no name at {@link hubEndpointOf}. */
+export function whyNoRepository(path: string): string {
+  return `${path} is no directory org/name below the peers' --hf-repositories`;
+}

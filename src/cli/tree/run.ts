@@ -60,7 +60,8 @@ export const run: CommandSpec = {
     },
     {
       flags: '--hub',
-      description: 'clients of the Hugging Face hub read through the cache (HF_ENDPOINT, HF_TOKEN)',
+      description:
+        "clients of the Hugging Face hub read through the cache (HF_ENDPOINT, HF_TOKEN), where a loaded directory …/org/name is the model org/name; with --cluster it has to be below the peers' --hf-repositories",
     },
     {
       flags: '--cache-dir <dir>',

@@ -231,3 +231,7 @@ export const ruleList = named('RuleList', {
   isLive: optional(flag, '`path` is in a store with `writes=live`'),
   isImmutable: optional(flag, 'a rule or its store gives `path` the freshness `immutable`'),
 });
+
+export const repository = named('Repository', {
+  name: optional(text, '`org/name` for a model, and for example `datasets/org/name` otherwise'),
+});

@@ -17,6 +17,7 @@ import type { SnapshotState } from '../../cluster/state/snapshots/snapshot-recor
 import type { Revisions } from '../../read/engine/records/revisions.ts';
 import { ANYONE } from '../../read/rights/principal.ts';
 import { browseStore } from '../../stores/browse.ts';
+import { DEFAULT_REVISION, isRepositoryId, PREFIXED_TYPES } from '../../stores/hub/kind.ts';
 import { isAmong, isAtOrBelow } from '../../stores/path.ts';
 import type { StoreReach } from '../../stores/reach.ts';
 import { kindOf } from '../../stores/table.ts';
@@ -31,6 +32,8 @@ const NAME_MAX_COUNT = 10_000;
 export interface OwnNamesParts {
   /** The directories that have own models. The first that has a name serves it. */
   readonly prefixes: () => readonly string[];
+  /** Each is the model that the end of its path names. They come before the others. */
+  readonly directories: readonly string[];
   readonly state: () => LoadedState & Pick<SnapshotState, 'snapshots'>;
   /** Without the rights of any caller. */
   readonly files: Reader['files'];
@@ -57,8 +60,26 @@ export class OwnNames {
 
   /** Where an own model of this name would be. */
   foldersOf(name: RepositoryName): string[] {
-    const prefixes = name.id.includes('/') ? this.#parts.prefixes() : [];
-    return prefixes.map((prefix) => `${prefix}/${folderOf(name)}`);
+    if (!name.id.includes('/')) return [];
+    const { directories, prefixes } = this.#parts;
+    const end = `/${folderOf(name)}`;
+    return [
+      ...directories.filter((path) => path.endsWith(end)),
+      ...prefixes().map((prefix) => prefix + end),
+    ];
+  }
+
+  /** @returns `org/name` or `type/org/name`, if exactly this directory serves that name @throws as {@link folderOf} */
+  async nameOf(path: string): Promise<string | undefined> {
+    const [type = '', ...last] = path.split('/').slice(-3);
+    const id = last.join('/');
+    if (!isRepositoryId(id)) return undefined;
+    for (const kind of ['models', ...PREFIXED_TYPES.filter((each) => each === type)]) {
+      const name = { kind, id, revision: DEFAULT_REVISION };
+      if (this.foldersOf(name).includes(path) && (await this.folderOf(name)) === path)
+        return folderOf(name);
+    }
+    return undefined;
   }
 
   /**

@@ -127,6 +127,11 @@ export class HubRepositories {
     });
   }
 
+  /** Undefined: the directory is no repository. */
+  nameOf(path: string): Promise<string | undefined> {
+    return this.#ownNames.nameOf(path);
+  }
+
   /** Undefined: the name is not own. @throws as {@link open} */
   async ownRefs(reader: Reader, name: RepositoryName): Promise<OwnRefs | undefined> {
     const own = await this.#ownFolderOf(name);

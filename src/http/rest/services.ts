@@ -75,6 +75,8 @@ export interface HttpServices {
   readonly resolveLinks: ResolveLinks;
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */
   readonly pathOfBucket: (name: string) => string | undefined;
+  /** The name of a directory at the hub's routes; undefined if it has none. */
+  readonly repositoryAt: (path: string) => Promise<string | undefined>;
   /** Undefined: this peer has no local socket. */
   readonly offerPlaces?: (caller: Principal) => PlaceOffer | undefined;
   /** Whether the S3 port takes a key pair with this id. */

@@ -172,6 +172,9 @@ further(
     await using hub = await TestHub.start();
     hub.commit('org/model', { 'config.json': 'loaded' });
     hub.commit('org/other', { 'config.json': 'read through' });
+    hub.commit('org/own', { 'config.json': 'of a stranger' });
+    await mkdir(site.at('org/own'), { recursive: true });
+    await writeFile(site.at('org/own/config.json'), 'of the job');
     const large = randomBytes(30_000_000);
     await site.store.put('large', large);
     await writeFile(site.at('copy/large'), large);
@@ -185,11 +188,12 @@ further(
         '--mount',
         'mnt-hub',
       ],
+      ...['--load', `file://${site.at('org/own')}`, '--mount', 'mnt-own'],
       ...['--write', `file://${site.at('saved')}`, '--write-mount', 'mnt-out'],
       '--max-log-pause=90s',
     ];
     const script = `${STARTED}; ${after('go')}; ${SAME}
-    for name in model other; do
+    for name in model other own; do
       curl -fsSL -H "Authorization: Bearer $HF_TOKEN" "$HF_ENDPOINT/org/$name/resolve/main/config.json"; echo
     done
     grep -q '"logPauseMaxMs":90000' mnt-out/~ringload-status &&
@@ -200,9 +204,10 @@ further(
     await site.store.put('file 1', Buffer.from('newer'));
     await site.store.put('new', Buffer.from('newer'));
     await site.store.delete('file 2');
+    await writeFile(site.at('org/own/config.json'), 'newer');
     await site.touch('go');
     t.is((await job.exited).code, 0, job.logs());
-    t.regex(job.logs(), /^same\nloaded\nread through$/m);
+    t.regex(job.logs(), /^same\nloaded\nread through\nof the job$/m);
     t.true(large.equals(await readFile(site.at('saved/step-1'))));
     t.is(await readFile(site.at('saved/log'), 'utf8'), 'done\n');
     await site.untilClean();

@@ -172,7 +172,6 @@ test('run: --cluster refuses what would change the cluster, or needs a cache of 
   const refusals: [flags: string, message: RegExp][] = [
     ['--cluster --load s3://b/d --cache-size 1GiB', /--cache-size exclude each other/],
     ['--cluster --load s3://b/d --include *.jpg', /only a part/],
-    ['--cluster --load s3://b/d --hub', /HF_ENDPOINT/],
     ['--cluster --load s3://b/d,endpoint=http://127.0.0.1:1', /changes no store/],
     ['--cluster --load s3://b/d --write s3://b/w,writes=live', /changes no store/],
     ['--cluster --load s3://b/d,snapshot=', /name a snapshot/],

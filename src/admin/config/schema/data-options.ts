@@ -409,6 +409,24 @@ export const hf = z.strictObject({
       ),
     range: anyOf(NOT_HUB.map(({ form }) => form)),
   }),
+  directories: list({
+    description:
+      'Single directories that are served like those of `hf.repositories`, wherever they are. The end of each path is its name: `s3://bucket/runs/org/name` is the model org/name. Of two with one name, the first counts. `run --hub` sets this for the paths that its job loads.',
+    item: z
+      .string()
+      .refine(
+        (path) => NOT_HUB.some((kind) => kind === kindOf(path)),
+        'expected a directory of another store, such as s3://bucket/org/name',
+      ),
+    maxCount: 1_000,
+    placeholder: 'uri',
+    range: 'up to 1000 directories outside the hub',
+    defaultText: 'none',
+    splitCommas: true,
+    parseItem: (text) => text,
+    formatItem: String,
+    advanced: true,
+  }),
   xetThresholdBytes: bytes({
     description:
       'Larger files are also offered by the xet protocol at /hf. The default is the largest file that `huggingface_hub` downloads without xet.',

@@ -58,7 +58,6 @@ const REFUSED: Readonly<Record<string, string>> = {
   include: PART,
   exclude: PART,
   fit: PART,
-  hub: 'set HF_ENDPOINT to a peer of the cluster instead',
   sharedDir: MEETING,
   interface: MEETING,
   unencrypted: 'the addresses in --peer say whether the cluster is reached with TLS',

@@ -35,6 +35,8 @@ export interface JobSetting {
 }
 
 export const USE_VERSIONED_PATH = 'let the program read below $RINGLOAD_SNAPSHOT_PATH';
+export const TOO_LONG_FOR_LLAMA =
+  "the job's HF_TOKEN is too long for llama.cpp, which would get the current snapshots: give the job fewer paths";
 
 /**
  * A choice is for the whole snapshot directory, unless another `--load` wants something else of it.
@@ -57,7 +59,7 @@ export async function jobVariables(job: JobSetting): Promise<Variables> {
 }
 
 /** A job that another job has started also keeps that one's snapshots of other paths. */
-function tokenFor({ snapshots }: JobSetting, token: string): string {
+export function tokenFor({ snapshots }: Pick<JobSetting, 'snapshots'>, token: string): string {
   const outer = splitJobToken(token);
   return jobTokenOf({ own: outer?.own ?? token, snapshots: snapshots + (outer?.snapshots ?? '') });
 }
@@ -92,9 +94,7 @@ async function hubVariables(job: JobSetting): Promise<Variables> {
     variables[name] = start + variables['HF_TOKEN'] + rest;
   }
   if (token.length > HUB_TOKEN_MAX_LENGTH && names.every((name) => !(name in variables)))
-    warn(
-      "the job's HF_TOKEN is too long for llama.cpp, which would get the current snapshots: give the job fewer paths",
-    );
+    warn(TOO_LONG_FOR_LLAMA);
   return variables;
 }
 

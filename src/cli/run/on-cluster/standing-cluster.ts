@@ -77,9 +77,15 @@ export class StandingCluster implements Peers {
     this.#named = identity && new NamedJob({ ...parts, identity, paths: cluster.paths });
   }
 
-  connect(signal: AbortSignal): RingloadClient {
+  connect(signal: AbortSignal, onAnswer?: ClientOptions['onAnswer']): RingloadClient {
     const { peers, timeoutMs = CALL_MAX_MS } = this.#cluster;
-    return new RingloadClient({ peers, timeoutMs, signal, ...this.#access });
+    return new RingloadClient({
+      peers,
+      timeoutMs,
+      signal,
+      ...(onAnswer && { onAnswer }),
+      ...this.#access,
+    });
   }
 
   /** @returns an id for each `--load`; undefined for a path that stays plain */

@@ -20,11 +20,12 @@ import { waitForJob } from '../../wait.ts';
 import { adviceOnSize, type Cache, openCache } from './cache.ts';
 import { type Secrets, statusOf } from '../hosts/meeting.ts';
 import { listenHostOf } from '../hosts/place.ts';
+import { hubVariablesFor } from '../hub-variables.ts';
 import { poll } from '../poll.ts';
 import { CALL_MAX_MS, errorOf, loadFailure, type Peers, type Services } from '../services.ts';
 import { whyTooFull } from '../workspace.ts';
 import { withSentLock } from '../../snapshots/lock-source.ts';
-import { makesSnapshot } from '../plan.ts';
+import { makesSnapshot, ownRepositoriesOf } from '../plan.ts';
 
 const REGION_MAX_BYTES = 256 * MIB;
 /**
@@ -49,15 +50,10 @@ export class OwnPeer implements Peers {
   get variables(): Record<string, string> {
     const { plan } = this.#services.options;
     if (!plan.hasHub) return this.accessVariables;
-    // The hub's clients would send the job's token to a proxy.
-    const direct = [process.env['no_proxy'] ?? process.env['NO_PROXY'], plan.place.host];
-    const exceptions = direct[0] === '*' ? '*' : direct.filter(Boolean).join(',');
+    const endpoint = hubEndpointOf({ address: this.#address });
     return {
       ...this.accessVariables,
-      HF_ENDPOINT: hubEndpointOf({ address: this.#address }),
-      HF_TOKEN: this.#secrets.token,
-      no_proxy: exceptions,
-      NO_PROXY: exceptions,
+      ...hubVariablesFor(endpoint, this.#secrets.token, process.env),
     };
   }
 
@@ -173,6 +169,7 @@ export class OwnPeer implements Peers {
       tls: await this.#writeCertificates(),
       access: { file: accessFile, metrics: 'token' },
       s3: { enabled: false },
+      hf: { directories: ownRepositoriesOf(plan) },
       ufs: { checkIntervalMs: 0 },
       cache: { regionSizeBytes: Math.min(REGION_MAX_BYTES, regionBytes) },
     };

@@ -17,6 +17,7 @@ import { FILE_ROUTES } from './files.ts';
 import { HEALTH_ROUTES } from './health.ts';
 import { JOB_ROUTES } from './jobs.ts';
 import { LOCK_ROUTES } from './snapshots/lock-files.ts';
+import { REPOSITORY_ROUTES } from './repository.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
 import { SHOWN_ROUTES } from './snapshots/shown-snapshots.ts';
@@ -40,6 +41,7 @@ export const API_ROUTES = [
   ...DIFF_ROUTES,
   ...LOCK_ROUTES,
   ...FILE_ROUTES,
+  ...REPOSITORY_ROUTES,
   ...WRITE_ROUTES,
   ...CACHE_ROUTES,
   ...CLUSTER_ROUTES,

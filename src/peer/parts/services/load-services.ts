@@ -248,6 +248,7 @@ function openRepositories({
   });
   const repositories = new HubRepositories(hf, {
     prefixes: () => repositoryPrefixesOf(state.current.members, hf.repositories),
+    directories: hf.directories,
     state: () => state.current,
     files,
     currency,

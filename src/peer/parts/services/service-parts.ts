@@ -156,6 +156,7 @@ export function openServices(context: Context): ServiceParts {
     write: writing.write,
     renames: writing.renamer,
     pathOfBucket: pathsOf(local.stores).pathOf,
+    repositoryAt: (path) => loads.repositories.nameOf(path),
     resolveLinks: linkResolver(stores, local.clock),
     metrics,
     limits: {

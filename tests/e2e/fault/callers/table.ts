@@ -111,6 +111,7 @@ export const ROUTES: Readonly<Record<Need, readonly string[]>> = {
     'GET /v1/schedules',
     'GET /v1/snapshots',
     'GET /v1/snapshots/shown',
+    'GET /v1/repository',
     'POST /v1/snapshots/hold',
     'POST /v1/snapshots/release',
     'GET /v1/snapshots/jobs',

@@ -122,6 +122,7 @@ function sample(key: string): string | undefined {
     'access.metrics': 'token',
     's3.host': '127.0.0.3',
     'hf.repositories': 's3://models',
+    'hf.directories': 's3://runs/org/name',
     's3.anonymous': 'refuse',
     's3.region': 'eu-west-1',
     'worker.missingStatus': 'internal',

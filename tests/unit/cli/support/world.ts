@@ -173,6 +173,7 @@ export class World {
       namedJobs: NO_NAMED_JOBS,
       attempts: firstAttempts(systemClock),
       pathOfBucket: () => undefined,
+      repositoryAt: () => Promise.resolve(undefined),
       schedules: fakeSchedules(),
       snapshots: { ...NO_SNAPSHOTS, list: async () => ({ snapshots: [], stale: this.stale }) },
       setup: {

@@ -13,6 +13,7 @@ export function fakeRepositories(prefix = '', xetThresholdBytes = 50e9): HubRepo
     { xetThresholdBytes },
     {
       prefixes: () => (prefix === '' ? [] : [prefix]),
+      directories: [],
       state: () => EMPTY_STATE,
       files: { shownSnapshots: () => Promise.resolve([]) } as unknown as HubParts['files'],
       currency: { serve: (read) => read() },

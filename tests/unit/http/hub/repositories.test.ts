@@ -4,6 +4,7 @@ import { RingloadError } from '../../../../src/base/errors.ts';
 import { CORRUPT } from '../../../../src/cache/file-catalog.ts';
 import { HubRepositories } from '../../../../src/http/hub/repositories.ts';
 import { systemClock } from '../../../support/ufs-dependencies.ts';
+import { fakeRepositories } from './fake-repositories.ts';
 
 const ROOT = 'hf://org/model';
 const FILE = { path: 'weights', size: 1, oid: 'same', sha256: 'same' };
@@ -31,4 +32,18 @@ function findLate(record: object): Promise<unknown> {
 test('hub repositories: the caches stand in for a slow look-up, but not with a damaged file', async (t) => {
   t.like(await findLate({}), { source: 'catalog' });
   await t.throwsAsync(findLate({ comparison: CORRUPT }), { code: 'ufs_corrupt' });
+});
+
+test('hub repositories: a directory has a name only if that name leads back to it', async (t) => {
+  const names = {
+    's3://models/acme/chat': 'acme/chat',
+    's3://models/datasets/acme/rows': 'datasets/acme/rows',
+    's3://models/acme': undefined,
+    's3://models/acme/chat/onnx': undefined,
+    's3://models/acme/two words': undefined,
+    's3://other/acme/chat': undefined,
+    's3://models': undefined,
+  };
+  for (const [path, name] of Object.entries(names))
+    t.is(await fakeRepositories('s3://models').nameOf(path), name, path);
 });

@@ -334,6 +334,7 @@ export function fakeServices(): FakeServices {
   const services: FakeServices = {
     attempts: firstAttempts(systemClock),
     pathOfBucket: () => undefined,
+    repositoryAt: () => Promise.resolve(undefined),
     replicated,
     events: new EventBook(replicated),
     appends: { tell: () => Promise.resolve() },
