@@ -67,6 +67,35 @@ def test_a_tag_keeps_a_snapshot_to_compare_with(work: str, fs: RingloadFileSyste
             ringload.remove_snapshots(work, all=True, force=True)
 
 
+def test_a_staged_version_waits_for_its_promotion(work: str, fs: RingloadFileSystem) -> None:
+    def load(text: bytes | None, **options: Any) -> None:
+        if text:
+            put(f"{work}/file", text)
+        ringload.load(work, snapshot=True, **options).wait(timeout=60, progress=False)
+
+    load(b"A", tag="prod")
+    try:
+        load(b"BB", tag="v2", stage=True)
+        with pytest.warns(RuntimeWarning, match="has published nothing"):
+            load(None)
+        moved = ringload.tag(work, "prod", "v2", move=True)
+        assert (moved.staged, moved.current, moved.tags) == (True, False, ["v2", "prod"])
+        with pytest.raises(ringload.RingloadError, match="no live peer has this label"):
+            ringload.tag(work, "prod", on="no=one")
+        assert fs.cat_file(f"{work}/file") == b"A"
+        assert ringload.promote(work, "v2").current
+        assert fs.cat_file(f"{work}/file") == b"BB"
+        ringload.rollback(work)
+        with pytest.raises(ringload.RingloadError, match="rejected its files"):
+            ringload.promote(work, "v2")
+        ringload.promote(work, "v2", republish=moved.id)
+        load(b"CCC", tag="prod", move_tag=True)
+        assert ringload.snapshots(work)[-1].tags == ["prod"]
+    finally:
+        with pytest.warns(RuntimeWarning, match="ended the tag"):
+            ringload.remove_snapshots(work, all=True, force=True)
+
+
 def test_a_load_with_other_filters_than_the_snapshot_needs_a_reset(work: str) -> None:
     put(f"{work}/file.bin")
     ringload.load(work, snapshot=True).wait(timeout=60, progress=False)

@@ -85,7 +85,8 @@ function wishesOf({ spec }: JobStatus): string {
   const { include = [], exclude = [], fileFilterRegex, metadataOnly } = spec;
   const wishes = [
     formatCopies(spec).replace(/^(?:1|a) copy/, 'One copy'),
-    ...(spec.snapshot ? ['as a snapshot'] : []),
+    ...(spec.snapshot ? [spec.stage ? 'as a staged snapshot' : 'as a snapshot'] : []),
+    ...(spec.tag === undefined ? [] : [`with the tag ${spec.tag}`]),
     ...(metadataOnly ? ['metadata only'] : []),
     ...(include.length > 0 ? [`only ${include.join(', ')}`] : []),
     ...(exclude.length > 0 ? [`without ${exclude.join(', ')}`] : []),

@@ -14,6 +14,7 @@ import { submitted } from '../parts/warnings.tsx';
 import { ask } from '../state/api.ts';
 import { useRights, type Rights } from '../state/rights.ts';
 import { useCell } from '../state/cell.ts';
+import { useLabels } from '../state/labels.ts';
 import { usePlan } from '../state/plan.ts';
 import { cluster } from '../state/polled.ts';
 import { usePublished } from '../state/published.ts';
@@ -47,7 +48,7 @@ function LoadForm({ path: first, earlier }: Start): JSX.Element {
   const { isKnown, snapshot } = usePublished(isPath ? wish.path.trim() : undefined);
   const [repeats, setRepeats] = useState(true);
   const change = wish.change || (snapshot ? 'snapshot' : 'files');
-  const replaced = change === 'snapshot' ? snapshot : undefined;
+  const replaced = change === 'files' ? undefined : snapshot;
   const others = earlier?.path === wish.path ? otherFieldsOf(earlier, change) : {};
   const repeated = { ...replaced?.madeWith, ...others };
   const body = {
@@ -99,13 +100,20 @@ function LoadForm({ path: first, earlier }: Start): JSX.Element {
             <select value={change} onInput={set('change')}>
               <option value="files">file by file</option>
               <option value="snapshot">in one step, as a snapshot</option>
+              <option value="stage">only when its snapshot is promoted</option>
             </select>
           </label>
+          {change !== 'files' && (
+            <Tag
+              wish={{ ...wish, change }}
+              onChange={(fields) => setWish({ ...wish, ...fields })}
+            />
+          )}
           {snapshot && (
             <p class="soft">
               Readers of <span class="path">{snapshot.root}</span> are on a snapshot.{' '}
               {replaced
-                ? 'The load publishes a new one of that whole directory.'
+                ? `The load ${change === 'stage' ? 'stages' : 'publishes'} a new one of that whole directory.`
                 : 'A plain load is refused there, unless the store is live.'}
             </p>
           )}
@@ -174,6 +182,38 @@ function LoadForm({ path: first, earlier }: Start): JSX.Element {
   );
 }
 
+function Tag({
+  wish: { change, tag, moveTag },
+  onChange,
+}: {
+  readonly wish: Wish;
+  readonly onChange: (fields: Partial<Wish>) => void;
+}): JSX.Element {
+  return (
+    <>
+      <label>
+        Tag of the snapshot
+        <input
+          value={tag}
+          onInput={(event) => onChange({ tag: event.currentTarget.value })}
+          placeholder="v2"
+          required={change === 'stage'}
+        />
+      </label>
+      {tag.trim() !== '' && (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={moveTag}
+            onInput={() => onChange({ moveTag: !moveTag })}
+          />
+          <span>Move it if it names other files</span>
+        </label>
+      )}
+    </>
+  );
+}
+
 /** Why the caller may not start the load. @param replaced the snapshot whose successor it would publish */
 function obstacleOf(
   rights: Rights,
@@ -195,9 +235,7 @@ interface Choice {
 
 /** Nothing while no peer has a label. */
 function Label({ value, onInput }: Choice): JSX.Element | null {
-  const { members = [], guests = [] } = useCell(cluster).value ?? {};
-  const known = [...members, ...guests].flatMap((peer) => peer.labels ?? []);
-  const labels = [...new Set([...known, value])].filter(Boolean).sort();
+  const labels = useLabels(value);
   if (labels.length === 0) return null;
   return (
     <label>

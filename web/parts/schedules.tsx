@@ -51,6 +51,9 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
         {isPrincipal(spec.owner) && `, for ${spec.owner}`}
       </span>
       {paused && <strong title={resumeAdviceOf(schedule)}>paused by a rollback</strong>}
+      {schedule.stagedId !== undefined && (
+        <strong>publishes nothing: snapshot {schedule.stagedId} is staged</strong>
+      )}
       {frozen && (
         <strong class="is-bad" title={schedule.warning}>
           readers stay on a snapshot

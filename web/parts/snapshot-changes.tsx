@@ -1,5 +1,6 @@
 /** What has changed between two snapshots of a directory, which the viewer chooses. */
 import type { JSX } from 'preact';
+import { snapshotText } from '../words/snapshots.ts';
 import { useEffect, useState } from 'preact/hooks';
 import type {
   DiffEvent,
@@ -33,7 +34,7 @@ export function SnapshotChanges({
   const [chosen, setChosen] = useState<{ readonly from?: string; readonly to?: string }>({});
   const [wanted, setWanted] = useState<string | undefined>(undefined);
   const named = (id?: string) => all.find((each) => each.id === id);
-  const to = named(chosen.to) ?? all.find(({ current }) => current);
+  const to = named(chosen.to) ?? all.find(({ current }) => current) ?? all.at(-1);
   const from = named(chosen.from) ?? named(to?.predecessor) ?? all.findLast((each) => each !== to);
   const address = `v1/snapshots/diff${query({ path, from: from?.id ?? '', to: to?.id ?? '', limit: NAMED_MAX_COUNT })}`;
   const isAsked =
@@ -46,9 +47,9 @@ export function SnapshotChanges({
         value={snapshot?.id}
         onInput={(event) => setChosen({ ...chosen, [side]: event.currentTarget.value })}
       >
-        {all.toReversed().map(({ id, current, tags = [] }) => (
-          <option key={id} value={id}>
-            {[id, ...tags.map(({ name }) => name), ...(current ? ['current'] : [])].join(', ')}
+        {all.toReversed().map((each) => (
+          <option key={each.id} value={each.id}>
+            {snapshotText(each)}
           </option>
         ))}
       </select>

@@ -9,6 +9,8 @@ import { ago } from '../words/time.ts';
 import { Icon } from './icon.tsx';
 import { Problem } from './problem.tsx';
 import { SnapshotChanges } from './snapshot-changes.tsx';
+import { TagForm } from './tag-form.tsx';
+import { tagText } from '../../src/cli/text/tags.ts';
 import { isPrincipal } from '../../src/cluster/state/shares.ts';
 import { livePathOf } from '../../src/base/model/snapshots/snapshot-path.ts';
 import type { SnapshotStatus } from '../../src/contract/values.ts';
@@ -25,12 +27,17 @@ export function Snapshots({ path }: { readonly path: string }): JSX.Element | nu
   if (!value || !first) return null;
   const { root, owner } = first;
   const all = value.snapshots.filter((each) => each.root === root);
-  const rollBack = (id: string): void => {
-    const effect = 'A running load of it stops, and its schedule pauses.';
+  const mayShow = ({ staged }: SnapshotStatus): boolean =>
+    rights.actsFor(owner, root) && (staged ?? all.some(({ current }) => current));
+  const show = ({ id, staged }: SnapshotStatus): void => {
+    const effect = staged
+      ? 'Running jobs keep their snapshot, and a rollback undoes it.'
+      : 'A running load of it stops, and its schedule pauses.';
     if (!confirm(`Show snapshot ${id} to all readers of ${root}? ${effect}`)) return;
     run(async () => {
       const body = { path: root, id };
-      setShown(await ask<SnapshotStatus>('v1/snapshots/rollback', { method: 'POST', body }));
+      const route = `v1/snapshots/${staged ? 'promote' : 'rollback'}`;
+      setShown(await ask<SnapshotStatus>(route, { method: 'POST', body }));
     });
   };
   return (
@@ -40,58 +47,14 @@ export function Snapshots({ path }: { readonly path: string }): JSX.Element | nu
         <p class="soft">Only {owner} or an admin publishes them, and rolls them back.</p>
       )}
       <ul class="card rows">
-        {all
-          .toReversed()
-          .map(
-            ({
-              id,
-              current,
-              createdAtMs,
-              fileCount,
-              bytes,
-              madeBy,
-              holders,
-              tags = [],
-              pinned,
-              path: own,
-            }) => (
-              <li key={id} class="snapshot-row">
-                <span class="snapshot-name">
-                  <span class="path" title={own}>
-                    {id}
-                  </span>
-                  {tags.map(({ name, by }) => (
-                    <span key={name} class="tag strong" title={`a tag of ${by}`}>
-                      {name}
-                    </span>
-                  ))}
-                  {pinned && <span class="tag">pinned</span>}
-                </span>
-                <span class="soft" title={new Date(createdAtMs).toLocaleString()}>
-                  {ago(createdAtMs)}, {plural(fileCount, 'file')}, {formatSize(bytes)}
-                  {isPrincipal(madeBy) && `, by ${madeBy}`}
-                </span>
-                {current ? (
-                  <span class="is-good snapshot-current">current</span>
-                ) : !rights.actsFor(owner, root) || !all.some((each) => each.current) ? (
-                  <span class="snapshot-current" />
-                ) : (
-                  <button
-                    type="button"
-                    disabled={isBusy}
-                    onClick={() => {
-                      rollBack(id);
-                    }}
-                  >
-                    Roll back to it
-                  </button>
-                )}
-                {holders.length > 0 && (
-                  <span class="snapshot-holders soft">held by {holdersText(holders)}</span>
-                )}
-              </li>
-            ),
-          )}
+        {all.toReversed().map((each) => (
+          <Row
+            key={each.id}
+            snapshot={each}
+            isBusy={isBusy}
+            onShow={mayShow(each) ? () => show(each) : undefined}
+          />
+        ))}
       </ul>
       {shown?.warning && all.some(({ id, current }) => current && id === shown.id) && (
         <div class="banner warn" role="status">
@@ -100,8 +63,58 @@ export function Snapshots({ path }: { readonly path: string }): JSX.Element | nu
         </div>
       )}
       {error && <Problem error={error} />}
+      {rights.mayLoad(root) && <TagForm root={root} all={all} />}
       {all.length > 1 && <SnapshotChanges path={livePathOf(path)} all={all} />}
     </section>
+  );
+}
+
+interface RowProps {
+  readonly snapshot: SnapshotStatus;
+  readonly isBusy: boolean;
+  /** Makes it the current one. Undefined: the caller cannot. */
+  readonly onShow: (() => void) | undefined;
+}
+
+function Row({ snapshot, isBusy, onShow }: RowProps): JSX.Element {
+  const { id, current, staged, createdAtMs, fileCount, bytes, madeBy, holders } = snapshot;
+  const { tags = [], formerTags = [], pinned, path } = snapshot;
+  return (
+    <li class="snapshot-row">
+      <span class="snapshot-name">
+        <span class="path" title={path}>
+          {id}
+        </span>
+        {tags.map((tag) => (
+          <span key={tag.name} class="tag strong" title={`a tag of ${tag.by}`}>
+            {tagText(tag)}
+          </span>
+        ))}
+        {formerTags.map((tag) => (
+          <span key={tag.name} class="tag" title="the tag keeps it until it moves again">
+            was {tagText(tag)}
+          </span>
+        ))}
+        {staged && <span class="tag">staged</span>}
+        {pinned && <span class="tag">pinned</span>}
+      </span>
+      <span class="soft" title={new Date(createdAtMs).toLocaleString()}>
+        {ago(createdAtMs)}, {plural(fileCount, 'file')}, {formatSize(bytes)}
+        {isPrincipal(madeBy) && `, by ${madeBy}`}
+      </span>
+      {current ? (
+        <span class="is-good snapshot-current">current</span>
+      ) : onShow ? (
+        <button type="button" disabled={isBusy} onClick={onShow}>
+          {staged ? 'Promote it' : 'Roll back to it'}
+        </button>
+      ) : (
+        <span class="snapshot-current" />
+      )}
+      {holders.length > 0 && (
+        <span class="snapshot-holders soft">held by {holdersText(holders)}</span>
+      )}
+    </li>
   );
 }
 

@@ -13,8 +13,10 @@ export interface Wish {
   readonly maxSize: string;
   readonly priority: string;
   readonly keep: string;
-  /** Empty: as a snapshot if the path has some. */
+  /** `files`, `snapshot` or `stage`. Empty: as a snapshot if the path has some. */
   readonly change: string;
+  readonly tag: string;
+  readonly moveTag: boolean;
 }
 
 export const NOTHING: Wish = {
@@ -28,6 +30,8 @@ export const NOTHING: Wish = {
   priority: 'medium',
   keep: '',
   change: '',
+  tag: '',
+  moveTag: false,
 };
 
 /** A comma or a blank within braces or brackets, or after a backslash, belongs to its glob. */
@@ -55,7 +59,9 @@ export function wishOf(spec: JobSpec): Wish {
     minSize: sizeText(spec.minSizeBytes),
     maxSize: sizeText(spec.maxSizeBytes),
     priority,
-    change: spec.snapshot ? 'snapshot' : '',
+    change: spec.stage ? 'stage' : spec.snapshot ? 'snapshot' : '',
+    tag: spec.tag ?? '',
+    moveTag: spec.moveTag === true,
   };
 }
 
@@ -69,7 +75,7 @@ export function otherFieldsOf(spec: JobSpec, change: string): object {
     on: on.length > 1 ? on : undefined,
     segmented: spec.segmented && undefined,
     bandwidth: spec.bandwidthBps,
-    ...(change === 'snapshot'
+    ...(change !== 'files'
       ? { when, ignoreNew }
       : {
           paths,
@@ -91,6 +97,8 @@ export function requestOf(wish: Wish): object {
   const { path, replicas, priority } = wish;
   const include = wish.include.match(GLOB);
   const exclude = wish.exclude.match(GLOB);
+  const isSnapshot = wish.change === 'snapshot' || wish.change === 'stage';
+  const tag = isSnapshot ? wish.tag.trim() : '';
   return {
     path: path.trim(),
     ...(replicas !== '' && { replicas: replicas === 'all' ? replicas : Number(replicas) }),
@@ -99,7 +107,9 @@ export function requestOf(wish: Wish): object {
     ...(exclude && { exclude }),
     ...(wish.minSize.trim() !== '' && { minSize: wish.minSize.trim() }),
     ...(wish.maxSize.trim() !== '' && { maxSize: wish.maxSize.trim() }),
-    ...(wish.change === 'snapshot' && { snapshot: true }),
+    ...(isSnapshot && { snapshot: true }),
+    ...(wish.change === 'stage' && { stage: true }),
+    ...(tag !== '' && { tag, moveTag: wish.moveTag }),
     ...(priority !== 'medium' && { priority }),
     ...(wish.keep.trim() !== '' && { keep: wish.keep.trim() }),
   };

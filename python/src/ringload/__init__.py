@@ -11,7 +11,7 @@ from ringload.errors import ChangedError, LoadError, RingloadError
 from ringload.holds import Hold, hold
 from ringload.jobs import Job, Schedule, load, plan, schedules
 from ringload.lock_files import export
-from ringload.snapshot import Snapshot, remove_snapshots, rollback, snapshots, tag, untag
+from ringload.snapshot import Snapshot, promote, remove_snapshots, rollback, snapshots, tag, untag
 
 __all__ = [
     "Change",
@@ -28,6 +28,7 @@ __all__ = [
     "hold",
     "load",
     "plan",
+    "promote",
     "read_many",
     "remove_snapshots",
     "rollback",

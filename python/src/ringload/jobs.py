@@ -63,6 +63,8 @@ class Job:
                     raise TimeoutError(f"job {self.id} has not ended after {timeout} s")
         if status["state"] != "SUCCEEDED":
             raise _failure_of(status)
+        if "stagedId" in status and not status["spec"].get("stage"):
+            warnings.warn(status["warning"], RuntimeWarning, stacklevel=2)
         return status
 
     def stop(self) -> bool:
@@ -144,6 +146,9 @@ def load(
     every: str | timedelta | None = None,
     fit: bool | int | str = False,
     snapshot: bool = False,
+    tag: str | None = None,
+    stage: bool = False,
+    move_tag: bool = False,
     keep_snapshots: int | None = None,
     when: str | None = None,
     if_missing: bool = False,
@@ -168,6 +173,10 @@ def load(
     :param fit: loads the part that fits beside other loaded data; a size, such as ``2TiB``, limits
         that part, counting all copies. ``status["fit"]`` of the job shows what was chosen
     :param snapshot: readers see the whole directory change in one step, when the load has succeeded
+    :param tag: with ``snapshot``: its tag, which gets the places of ``on``
+    :param stage: with ``tag``: readers do not get the snapshot until :func:`promote`. Meanwhile a
+        load that finds exactly its files publishes nothing, and :meth:`Job.wait` warns of that
+    :param move_tag: moves the tag if it names other files. Without it, such a load fails
     :param keep_snapshots: with ``snapshot``: how many are kept; default: 2, or the higher number
         of the caller's last snapshot
     :param when: with ``snapshot``: a file below the path to wait for, such as ``_SUCCESS``.
@@ -190,6 +199,12 @@ def load(
         request["fit"] = fit
     if snapshot:
         request["snapshot"] = True
+    if tag is not None:
+        request["tag"] = tag
+    if stage:
+        request["stage"] = True
+    if move_tag:
+        request["moveTag"] = True
     if keep_snapshots is not None:
         request["keepSnapshots"] = keep_snapshots
     if when is not None:

@@ -26,6 +26,8 @@ class Snapshot:
         #: The read-only path that shows exactly the files of this snapshot.
         self.path: str = status["path"]
         self.current: bool = status["current"]
+        #: True until it is promoted: see :func:`promote`.
+        self.staged: bool = status.get("staged", False)
         self.created = datetime.fromtimestamp(status["createdAtMs"] / 1000, UTC)
         self.file_count: int = status["fileCount"]
         self.bytes: int = status["bytes"]
@@ -57,6 +59,8 @@ def tag(
     name: str,
     id: str | int | None = None,
     *,
+    move: bool = False,
+    on: str | Sequence[str] | None = None,
     peer: str | Sequence[str] | Peers | None = None,
     token: str | None = None,
     ca_file: str | os.PathLike[str] | None = None,
@@ -64,9 +68,18 @@ def tag(
     """Gives a snapshot a name, and keeps it until :func:`untag`. Returns that snapshot.
 
     :param name: begins with a letter. It is refused if it names other files already
-    :param id: an id, the number that it begins with, or a tag; default: the current snapshot
+    :param id: an id, the number that it begins with, or a tag; default: the current snapshot, or
+        that of a tag which only gets other places
+    :param move: moves the tag in one step. It also keeps the snapshot that it leaves, until it
+        moves again
+    :param on: such as ``role=serve``: peers with this label keep the tag's snapshot, also after a
+        move. It replaces the tag's places, and ``[]`` removes them
     """
     request = {**_naming(path, id), "tag": name}
+    if move:
+        request["move"] = True
+    if on is not None:
+        request["on"] = [on] if isinstance(on, str) else list(on)
     peers = Peers.of(peer, token, ca_file)
     return Snapshot(peers.call("POST", "/v1/snapshots/tag", body=request))
 
@@ -85,6 +98,27 @@ def untag(
     release_unused()
     removed: bool = peers.call("POST", "/v1/snapshots/untag", body=request)["removed"]
     return removed
+
+
+def promote(
+    path: str,
+    id: str | int,
+    *,
+    republish: str | int | None = None,
+    peer: str | Sequence[str] | Peers | None = None,
+    token: str | None = None,
+    ca_file: str | os.PathLike[str] | None = None,
+) -> Snapshot:
+    """Publishes a staged snapshot, and returns it. :func:`rollback` undoes that.
+
+    :param id: an id, its number, or a tag
+    :param republish: the id of a snapshot whose files it has, if a rollback has rejected these
+    """
+    request = _naming(path, id)
+    if republish is not None:
+        request["republish"] = str(republish)
+    peers = Peers.of(peer, token, ca_file)
+    return Snapshot(peers.call("POST", "/v1/snapshots/promote", body=request))
 
 
 def rollback(

@@ -16,6 +16,7 @@ import {
   printable,
   tableLines,
 } from '../text/format.ts';
+import { tagText } from '../text/tags.ts';
 import { printWarnings } from '../text/warn.ts';
 import { type CommandInput, withoutSlash } from '../input.ts';
 import { requireCurrent } from '../partial.ts';
@@ -101,11 +102,9 @@ function ownerLines(snapshots: readonly SnapshotStatus[]): string[] {
 }
 
 function tagsText({ tags = [], formerTags = [], pinned }: SnapshotStatus): string {
-  const textOf = ({ name, on }: (typeof tags)[number]): string =>
-    on ? `${name} on ${on.join(' or ')}` : name;
-  const formers = formerTags.map((it) => `(was ${textOf(it)})`);
+  const formers = formerTags.map((it) => `(was ${tagText(it)})`);
   return (
-    printable([...tags.map(textOf), ...formers, ...(pinned ? ['(pinned)'] : [])].join(', ')) || '-'
+    printable([...tags.map(tagText), ...formers, ...(pinned ? ['(pinned)'] : [])].join(', ')) || '-'
   );
 }
 

@@ -282,6 +282,36 @@ declare(
   },
 );
 
+declare('console: a version is staged, gets a tag that moves, and is promoted', async (t) => {
+  const { api } = stage.cluster.peers[0]!;
+  const { path, keys } = stage.addFiles({ count: 1 });
+  const first = await stage.cluster.submit({ path, snapshot: true, tag: 'prod' });
+  await stage.cluster.waitForState(first, 'SUCCEEDED');
+  stage.origin.objects.put(keys[0]!, 7);
+  const size = async () => (await api.readFile(`s3://origin/${keys[0]}`)).length;
+  const page = await enter(api.url);
+  page.on('dialog', (dialog) => void dialog.accept());
+  await page.goto(`${api.url}/#/loads/new?path=${encodeURIComponent(path)}`);
+  await page.getByLabel('Readers see the change').selectOption('stage');
+  await page.getByLabel('Tag of the snapshot').fill('v2');
+  await page.getByRole('button', { name: 'Start the load' }).click();
+  await page.getByText('done', { exact: true }).waitFor();
+  await goTo(page, 'See the data');
+
+  const form = page.getByRole('form', { name: 'Tag a snapshot' });
+  await form.getByPlaceholder('prod').fill('prod');
+  await form.getByLabel(/^Snapshot/).selectOption({ index: 0 });
+  await form.getByLabel(/^Place/).selectOption('gpu=h100');
+  await form.getByRole('button', { name: 'Move the tag' }).click();
+  await page.locator('.snapshot-row', { hasText: /was prod.*current/ }).waitFor();
+  const row = page.locator('.snapshot-row', { hasText: /v2.*prod on gpu=h100/ });
+  t.not(await size(), 7);
+  await row.getByRole('button', { name: 'Promote it' }).click();
+  await row.getByText('current').waitFor();
+  t.is(await size(), 7);
+  await api.json('POST', '/v1/snapshots/remove', { path, all: true, force: true });
+});
+
 declare('console: a load is started by hand and watched until it is done', async (t) => {
   const data = stage.addFiles({ count: 12 });
   const release = stage.holdReadsAfter(40);
