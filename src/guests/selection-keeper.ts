@@ -33,7 +33,7 @@ import { SelectionWalk, type SelectionWalkOptions, type WalkTally } from './sele
 import { touches } from '../cluster/state/records/loaded-paths.ts';
 import { spaceOfPass } from '../cluster/state/snapshots/snapshot-record.ts';
 import {
-  placedIn,
+  havePlacesChanged,
   placedSnapshotsOf,
   type PlacedSnapshot,
 } from '../cluster/state/snapshots/placed-snapshots.ts';
@@ -389,20 +389,6 @@ function endFill(fill: Fill, keptOut: readonly string[], failure: string | undef
   const reason = [keptOut, failure ?? []].flat().join(', and ');
   fill.result = reason === '' ? { state: 'complete' } : { state: 'incomplete', reason };
   fill.end();
-}
-
-function havePlacesChanged(
-  before: ClusterState,
-  next: ClusterState,
-  labels: readonly string[],
-): boolean {
-  const textOf = (set: Parameters<typeof placedIn>[0]): string =>
-    placedIn(set, labels)
-      .map(({ snapshot, purpose }) => snapshot.space + purpose)
-      .join();
-  return next.snapshots
-    .changesSince(before.snapshots)
-    .some((it) => textOf(it.before) !== textOf(it.after));
 }
 
 /** Whether a member that was down is on the ring again. It brings its records back. */

@@ -53,7 +53,12 @@ export function parseSharedName(name: string): SharedName | undefined {
   return { space, path: path.slice(0, end), spaces: path.slice(end + 1).split(',') };
 }
 
-/** `@PASS` for both spaces of a pass. */
+/** The lease of the copies that a member keeps of a snapshot for a tag's place. */
+export function placeLeaseOf(space: string): JobId {
+  return `${space}+` as JobId;
+}
+
+/** `@PASS` for both spaces of a pass, and for the lease of its places. */
 export function passSpaceOf(space: string): string {
   return space.replace(/\+$/, '');
 }

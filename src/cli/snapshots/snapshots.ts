@@ -55,7 +55,7 @@ export const snapshot: CommandSpec = {
         {
           flags: '--on <label=value>',
           description:
-            "guests with this label keep the tag's snapshot, also after a move; replaces its places (repeatable)",
+            "peers with this label keep the tag's snapshot, also after a move; replaces its places (repeatable)",
           repeatable: true,
         },
         { flags: '--unplace', description: "remove the tag's places" },

@@ -6,7 +6,7 @@
  *   has left the directory and has come back in the same version.
  * - What its running loads have listed for a snapshot or below a pin.
  */
-import { isSelected, type Copies } from '../../base/model/copies.ts';
+import { isSelected, withCopiesOf, type Copies } from '../../base/model/copies.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { isActiveState, rootsOf, type JobRecord } from './records/job-record.ts';
@@ -74,7 +74,9 @@ function countedOf(
     const tag = tagOf(each, owner);
     if (!isOwn && !tag && (!isHeldBy(each, owner) || kept.has(each.digest))) return [];
     const { id, digest, shared } = each;
-    const bytes = each.bytes * copyCountOf(state, each);
+    const on = each.tags?.flatMap((it) => (it.by === owner && it.on) || []) ?? [];
+    const copies = on.length > 0 ? withCopiesOf(each, { replicaCount: 1, on }) : each;
+    const bytes = each.bytes * copyCountOf(state, copies);
     const kind = isOwn ? 'snapshot' : 'held snapshot';
     return { id, digest, bytes, kind, ...(shared && { shared }), ...(tag && { tag }) };
   });

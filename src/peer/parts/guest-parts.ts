@@ -1,7 +1,8 @@
-/** Opens what a guest has beside the parts of a member, and what a member does for the copies of guests. */
+/** Opens what a guest has beside the parts of a member, and what a member does for guests and for its own labels. */
 import type { PeerId } from '../../base/ids.ts';
 import type { FileRecord } from '../../cache/file-catalog.ts';
 import type { GuestUsage } from '../../cluster/membership/guests/log-follower.ts';
+import { MemberPlaces } from '../../guests/snapshots/member-places.ts';
 import { SnapshotSharing } from '../../guests/snapshots/snapshot-sharing.ts';
 import { fillOf } from '../../read/engine/sources/segment-slice.ts';
 import type { WaitMeter } from '../../base/waits/wait-meter.ts';
@@ -60,12 +61,6 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
   const calls = { ...cluster.bindCalls(COPY_CALLS), records: cluster.calls.records };
   const { follower, marks, host } = guests;
   const { catalog, guestNames: names, laterWrites, ownCopy } = context.order;
-  if (!follower || !marks || !names) {
-    relayOffers(calls, state, () => host?.list() ?? []);
-    const isLinked = (guest: PeerId): boolean => network.linkTo(guest)?.connected === true;
-    closer.own('turns of guests', new CopyTurns({ calls, cache, isLinked, clock }));
-    return undefined;
-  }
   const placement = () => cluster.ring.readPlacement();
   const { hung } = readLink;
   const ring = new RingCopies({
@@ -76,6 +71,13 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     hung,
     jobOrder: cluster.jobOrder,
   });
+  if (!follower || !marks || !names) {
+    relayOffers(calls, state, () => host?.list() ?? []);
+    const isLinked = (guest: PeerId): boolean => network.linkTo(guest)?.connected === true;
+    closer.own('turns of guests', new CopyTurns({ calls, cache, isLinked, clock }));
+    openMemberPlaces(context, reading, ring);
+    return undefined;
+  }
   const { dataEndpoint, zone, labels = [] } = announcement;
   const { rules, files } = reading;
   const {
@@ -187,6 +189,29 @@ export function openGuestParts(context: Context, reading: Reading): GuestParts |
     compare: (record) => ring.compareFiles([record]).catch(() => undefined),
     start: () => keeper.start(),
   };
+}
+
+function openMemberPlaces(
+  { wiring: { local, cluster, closer, logger } }: Context,
+  { files, inOrder }: Reading,
+  ring: RingCopies,
+): void {
+  const { cache, copier, clock } = local;
+  const { state, announcement, endpointOf } = cluster;
+  const places = new MemberPlaces({
+    labels: announcement.labels ?? [],
+    state,
+    list: (request) => files().list(request),
+    cache,
+    ring,
+    copier,
+    endpointsOf: (peers) => inOrder(peers).flatMap((peer) => endpointOf(peer) ?? []),
+    clock,
+    logger,
+  });
+  closer.own('placed snapshots', places);
+  cache.disks.onChange(() => places.walkAgain());
+  void cache.readRest().then(() => places.start());
 }
 
 function openProgress(

@@ -185,7 +185,7 @@ export class SnapshotKeeper {
   #release(): void {
     const { cache, state } = this.#options;
     for (const holder of cache.openLeaseHolders().filter(isSpace)) {
-      if (isDeadSpace(state.current, holder)) cache.releaseLease(holder);
+      if (isDeadSpace(state.current, passSpaceOf(holder))) cache.releaseLease(holder);
       else if (this.#sets.withSpace(holder)) cache.settleLease(holder);
     }
   }

@@ -1,4 +1,5 @@
 /** Which snapshots keep which bytes, as the caches of the members tell it. */
+import { passSpaceOf, placeLeaseOf } from '../../cache/snapshots/shared-spaces.ts';
 import type { Call } from '../../base/calls/peer-call.ts';
 import type { JobId } from '../../base/ids.ts';
 import { spaceOfPass } from '../../cluster/state/snapshots/snapshot-record.ts';
@@ -24,8 +25,10 @@ export class SnapshotParts {
 
   constructor(parts: readonly SnapshotPart[], isWhole: boolean) {
     this.isWhole = isWhole;
-    for (const part of parts)
+    for (const [leases, bytes] of parts) {
+      const part = [[...new Set(leases.map(passSpaceOf))], bytes] as const;
       for (const space of part[0]) this.#bySpace.getOrInsert(space, []).push(part);
+    }
   }
 
   /** @param spaces null: of all snapshots */
@@ -38,7 +41,7 @@ export class SnapshotParts {
     );
     const { responses, failed } = await calls.snapshotParts.askAll(
       up.map(({ id }) => id),
-      spaces,
+      spaces && [...spaces, ...spaces.map(placeLeaseOf)],
     );
     return new SnapshotParts([...responses.values()].flat(), failed.length === 0);
   }

@@ -1,6 +1,6 @@
 /** Staged snapshots, their promotion, and tags that move, on simulated peers. */
 import test from 'ava';
-import { sizeOf, type Person } from './manual/steps.ts';
+import { LABEL, hasLabel, sizeOf, type Person } from './manual/steps.ts';
 import { inScene, ROOT, type SnapshotScene } from './snapshot-scene.ts';
 import { ADMIN } from './stage.ts';
 
@@ -302,6 +302,47 @@ test.serial(
     }
     t.is(await Promise.race([wasMissing, scene.sleep(10)]), undefined);
     isOver = true;
+  }, 3),
+);
+
+test.serial(
+  'tags: members with its label keep the snapshot of a placed one, and the one that it has left',
+  inScene(async (t, scene) => {
+    const path = `${ROOT}/a`;
+    const host = scene.peers.find((_, at) => hasLabel(at))!;
+    const ids: string[] = [];
+    for (const version of [1, 2, 3]) {
+      for (let at = 0; at < 8; at++) scene.store({ [`a/${at}`]: 4 * (100 * version + at) + 3 });
+      const options = { path, replicas: 1, keepSnapshots: 3 };
+      ids.push((await scene.publish(options)).snapshotId!);
+    }
+    const leasedBytes = () => host.running!.cache!.usage().leasedBytes;
+    const has = async (): Promise<boolean[]> => {
+      await scene.sleep(3000);
+      const lacks = ids.map((id) => host.services!.readiness.lackOf(path, id));
+      return (await Promise.all(lacks)).map((lack) => lack === undefined);
+    };
+    const frees = async (): Promise<number> => {
+      const { snapshots } = await scene.ask(ADMIN, 'GET /v1/snapshots', { path, frees: 'true' });
+      return snapshots[0]!.frees!.bytes;
+    };
+    t.deepEqual(await has(), [false, false, false]);
+    const [ownBytes, freedBytes] = [leasedBytes(), await frees()];
+    await post(scene, 'tag', { path, tag: 'prod', id: ids[0], on: [LABEL] });
+    t.deepEqual(await has(), [true, false, false]);
+    t.true((await frees()) > freedBytes);
+    await post(scene, 'tag', { path, tag: 'prod', id: ids[1], move: true });
+    t.deepEqual(await has(), [true, true, false]);
+    const placedBytes = leasedBytes();
+    t.true(placedBytes > ownBytes);
+
+    host.crash(false);
+    host.start();
+    await scene.waitFor(() => host.services, 60_000);
+    t.deepEqual([await has(), leasedBytes()], [[true, true, false], placedBytes]);
+    await post(scene, 'tag', { path, tag: 'prod', on: [] });
+    await scene.sleep(1000);
+    t.is(leasedBytes(), ownBytes);
   }, 3),
 );
 

@@ -8,6 +8,10 @@ import { isSelected } from '../../../base/model/copies.ts';
 import type { SnapshotState } from './snapshot-record.ts';
 import type { SnapshotRecord, SnapshotSet } from './snapshot-set.ts';
 
+type State = Pick<SnapshotState, 'snapshots'>;
+
+const PURPOSES = ['followed', 'use', 'trial', 'former'] as const;
+
 export interface PlacedSnapshot {
   readonly root: string;
   readonly snapshot: SnapshotRecord;
@@ -17,18 +21,19 @@ export interface PlacedSnapshot {
    * - `former`: only a tag that has left it places it.
    * - `use`: any other.
    */
-  readonly purpose: 'followed' | 'use' | 'trial' | 'former';
+  readonly purpose: (typeof PURPOSES)[number];
 }
 
-/** The newest come first. */
+/** In the order of their purposes, and then the newest first. */
 export function placedSnapshotsOf(
-  { snapshots }: Pick<SnapshotState, 'snapshots'>,
+  { snapshots }: State,
   labels: readonly string[],
 ): PlacedSnapshot[] {
+  const rankOf = ({ purpose }: PlacedSnapshot): number => PURPOSES.indexOf(purpose);
   return snapshots
     .placed()
     .flatMap((set) => placedIn(set, labels))
-    .sort((a, b) => b.snapshot.number - a.snapshot.number);
+    .sort((a, b) => rankOf(a) - rankOf(b) || b.snapshot.number - a.snapshot.number);
 }
 
 export function placedIn(
@@ -49,4 +54,14 @@ export function placedIn(
       return { root, snapshot, purpose: 'trial' };
     return here.length > 0 ? { root, snapshot, purpose: 'former' } : [];
   });
+}
+
+export function havePlacesChanged(before: State, next: State, labels: readonly string[]): boolean {
+  const textOf = (set: SnapshotSet | undefined): string =>
+    placedIn(set, labels)
+      .map(({ snapshot, purpose }) => snapshot.space + purpose)
+      .join();
+  return next.snapshots
+    .changesSince(before.snapshots)
+    .some((it) => textOf(it.before) !== textOf(it.after));
 }

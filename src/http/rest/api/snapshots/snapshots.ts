@@ -166,7 +166,7 @@ export const SNAPSHOT_ROUTES = [
         'true moves the tag in one step, as its maker or an admin. It also keeps the snapshot that it leaves, until it moves again',
       ),
       on: omissible(places).describe(
-        "the tag's places, as `on` of a load: guests with these labels keep its snapshot. An empty list removes them",
+        "the tag's places, as `on` of a load: members and guests with these labels keep its snapshot. An empty list removes them",
       ),
     }),
     output: { 200: json(schemas.snapshot, 'the snapshot that has the tag') },
