@@ -132,6 +132,8 @@ function requestOf(request: Request): string {
       return `[ -f lock ] || ringload snapshot export ${path} >lock; ringload snapshot remove ${path} "$(ringload load ${path} --from lock)"`;
     case 'rebuild':
       return `ringload load ${path} --from lock-of-the-bucket`;
+    case 'stage':
+      return `ringload load ${path} --snapshot --tag next --stage; ringload load ${path} --snapshot; ${request.isPromoted ? `ringload snapshot promote ${path} next; ` : ''}ringload snapshot untag ${path} next`;
     case 'untag':
       return `ringload snapshot untag ${path} ${request.name}`;
     case 'handOver':

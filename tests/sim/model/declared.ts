@@ -34,6 +34,7 @@ export const OPERATIONS = {
   'DELETE /v1/schedules/:id': 'unschedule',
   'POST /v1/cluster/setup': 'apply',
   'POST /v1/snapshots/rollback': 'rollback',
+  'POST /v1/snapshots/promote': 'stage',
   'POST /v1/snapshots/remove': 'remove',
   'POST /v1/snapshots/hold': 'hold',
   'POST /v1/snapshots/release': 'release',
@@ -59,7 +60,6 @@ export const OPERATIONS = {
   'POST /v1/mounts': 'remount',
   'DELETE /v1/mounts': 'remount',
   'PATCH /v1/mounts': 'mount',
-  'POST /v1/snapshots/promote': { excuse: '`staging.test.ts` has its stories' },
   'POST /v1/cluster/recovery': { excuse: 'it may lose acknowledged changes, so no promise holds' },
   'POST /v1/bench': { excuse: 'it measures real threads and sockets' },
   'POST /v1/writes/appended': { excuse: 'it only tells the open files of FUSE mounts to grow' },
@@ -87,7 +87,6 @@ type FieldOf<Name extends Drawn> = Exclude<
 >;
 
 const NO_SPOOL = { excuse: 'the model has no spool whose descriptor a peer could get' };
-const STORIES = { excuse: '`staging.test.ts` has its stories' };
 const SENT = 'sent';
 const IN_PARTS = { excuse: 'the model copies only whole files' };
 const ONE_HOST = { excuse: 'the model has no training jobs on several hosts' };
@@ -152,7 +151,11 @@ export const FIELDS: {
     name: SENT,
     by: { excuse: 'each principal forgets its own job' },
   },
-  'POST /v1/snapshots/tag': { id: SENT, tag: SENT, move: STORIES, on: STORIES },
+  'POST /v1/snapshots/tag': { id: SENT, tag: SENT, move: SENT, on: SENT },
+  'POST /v1/snapshots/promote': {
+    id: SENT,
+    republish: { excuse: '`staging.test.ts` has its story' },
+  },
   'POST /v1/snapshots/untag': { tag: SENT },
   'POST /v1/snapshots/hand-over': { to: SENT },
   'PUT /v1/writes': {
@@ -225,6 +228,7 @@ export const BETWEEN_FILES_MS = Date.UTC(2021, 0);
 const BETWEEN_FILES_AGE = `${Math.round((WALL_ORIGIN_MS - BETWEEN_FILES_MS) / 1000)}s`;
 const TIMES = [BETWEEN_FILES_MS, BETWEEN_FILES_AGE] as const;
 
+/** Only the step `stage` has them. */
 type StagingName = 'tag' | 'moveTag' | 'stage';
 type OptionName = Exclude<SpecField, 'path' | 'paths' | 'from' | 'hold' | StagingName> | 'every';
 

@@ -48,10 +48,10 @@ const EXCLUSIVE = [
 /** A load that repeats another one often adds one of these. */
 const VARIED = ['snapshot', 'keep', 'keep', 'keep', 'replicas', 'exclude', 'priority'] as const;
 
-/** `draw-tags.ts`, `draw-imports.ts`, `named-jobs.ts` and `hand-over.ts` add the others. */
+/** `draw-tags.ts`, `staging.ts`, `draw-imports.ts`, `named-jobs.ts` and `hand-over.ts` add the others. */
 export type DrawnKind = Exclude<
   Step['kind'],
-  'switch' | 'tag' | 'untag' | 'import' | 'rebuild' | 'handOver' | `${string}Job`
+  'switch' | 'stage' | 'tag' | 'untag' | 'import' | 'rebuild' | 'handOver' | `${string}Job`
 >;
 
 type Draws = {

@@ -15,6 +15,7 @@ import { withHandOvers } from './hand-over.ts';
 import { withRollbacks } from './draw-rollbacks.ts';
 import { withImports } from './draw-imports.ts';
 import { withNamedJobs } from './named-jobs.ts';
+import { withStaging } from './staging.ts';
 import { withTags } from './draw-tags.ts';
 import { ABSENT, BUCKET, BULK, DIRECTORIES, FILES, isWithin, slotCountOf } from './manual/steps.ts';
 import type { Load, Request, Run, Step, StepOf } from './manual/steps.ts';
@@ -75,7 +76,10 @@ export function drawRun(seed: number): Run {
     withNamedJobs(withRollbacks(drawn, new Chance(seed, 36)), new Chance(seed, 35)),
     new Chance(seed, 33),
   );
-  const tagged = withImports(withTags(handed, new Chance(seed, 31)), new Chance(seed, 32));
+  const tagged = withImports(
+    withStaging(withTags(handed, new Chance(seed, 31)), new Chance(seed, 37)),
+    new Chance(seed, 32),
+  );
   const switched = seed % LIVE_STEP === 0 ? withSwitches(tagged, new Chance(seed, 40)) : tagged;
   const steps = [
     ...withLiveWrites(switched, new Chance(seed, 41)),

@@ -76,7 +76,8 @@ export async function rebuild(stage: Stage, model: Model, request: StepOf<'rebui
 
 /** These steps count or remove all snapshots of a directory, or are refused in other words where it has an import. */
 export async function endImportsBefore(step: Step, stage: Stage, model: Model): Promise<void> {
-  if (!['rest', 'free', 'remove', 'rollback', 'handOver', 'import'].includes(step.kind)) return;
+  if (!['rest', 'free', 'remove', 'rollback', 'handOver', 'import', 'stage'].includes(step.kind))
+    return;
   for (const made of KEPT.get(model)?.splice(0) ?? []) await end(stage, model, made);
 }
 

@@ -25,6 +25,7 @@ import { ADMIN, Refusal, type Stage } from './stage.ts';
 import { handOver } from './hand-over.ts';
 import { endJob, forgetJob, rollingBack, startJob } from './named-jobs.ts';
 import { importFiles, rebuild } from './import-requests.ts';
+import { stageVersion } from './staging.ts';
 import { tag, untag } from './tag-requests.ts';
 
 export class Requests {
@@ -99,6 +100,10 @@ export class Requests {
         return forgetJob(stage, this.#model, request);
       case 'tag':
         return tag(stage, this.#model, request);
+      case 'stage':
+        return stageVersion(stage, this.#model, request, () =>
+          this.send({ ...ADMIN, at: request.at, kind: 'read', path }),
+        );
       case 'rebuild':
         return rebuild(stage, this.#model, request);
       case 'import':

@@ -127,13 +127,15 @@ export function checkRule(
 /** Of a job that has just ended. */
 export function checkEnd(
   model: Model,
-  { spec, state, failure }: Job,
+  { spec, state, failure, stagedId }: Job,
   { roots, sinceMs, isRetry }: Pass,
 ): void {
   const listed = (path: string) => model.bucket.since(path, sinceMs);
   const files = filesIn(...roots);
   if (state === 'SUCCEEDED' && spec.snapshot && !isRetry) {
-    const current = model.snapshotsOf(spec.path).find((it) => it.current);
+    const current = model
+      .snapshotsOf(spec.path)
+      .find((it) => (stagedId ? it.id === stagedId : it.current));
     for (const path of files) {
       const wanted = listed(path).map((it) => (passes(spec, path, it) ? it.content : ABSENT));
       const isShown = wanted.some((it) => current?.files.get(path)?.versions.has(it));

@@ -241,6 +241,12 @@ export class Model {
     this.#owners.set(root, to);
   }
 
+  /** The snapshot of this load becomes the current one, and may push out others. */
+  beginPublication(spec: Spec): void {
+    const own = this.#ownSnapshots(spec);
+    if (own.length >= (spec.keepSnapshots ?? 2)) for (const it of own) it.mayGo ??= 'unless held';
+  }
+
   passesOver(path: string): Pass[] {
     return [...this.passes.values()].filter(({ roots }) => roots.some((it) => overlaps(it, path)));
   }
@@ -460,15 +466,13 @@ export class Model {
     this.#lastPasses.set(id, pass);
   }
 
-  #end({ id, spec, state }: Job, begun: Pass): void {
+  #end({ id, spec, state, stagedId }: Job, begun: Pass): void {
     const pass = { ...begun, spec };
     const { roots, sinceMs, isRetry } = pass;
     const isComplete = state === 'SUCCEEDED' && !isRetry && this.bucket.awayUntilMs < sinceMs;
     this.passes.delete(id);
     if (state === 'FAILED') this.failedCount++;
-    const own = this.#ownSnapshots(spec);
-    if (state === 'SUCCEEDED' && spec.snapshot && own.length >= (spec.keepSnapshots ?? 2))
-      for (const it of own) it.mayGo ??= 'unless held';
+    if (state === 'SUCCEEDED' && spec.snapshot && !stagedId) this.beginPublication(spec);
     for (const file of this.filesIn(...roots)) {
       const listed = this.bucket.since(file.path, sinceMs);
       const isTaken = listed.every((it) => passes(spec, file.path, it));
@@ -573,7 +577,12 @@ export class Model {
     };
     const files = new Map(filesIn(root).map((path) => [path, heldOf(path)]));
     const undone = this.rejected.barredTo(spec).find((it) => isSurelySame(it, { pass, files }));
-    this.require(!undone, '3 a rollback stays', root, `${id} has the files of ${undone?.id}`);
+    this.require(
+      !undone || !!spec.stage,
+      '3 a rollback stays',
+      root,
+      `${id} has the files of ${undone?.id}`,
+    );
     const repeated = this.snapshotsOf(root).find((it) => isSurelySame(it, { pass, files }));
     const ids = (repeated?.ids ?? new Set<string>()).add(id);
     const snapshot = {
@@ -584,7 +593,7 @@ export class Model {
       files,
       ids,
       holders: new Set<string>(),
-      tags: new Map<string, string>(),
+      tags: new Map(spec.tag === undefined ? [] : [[spec.tag, spec.owner ?? '']]),
       current: true,
     };
     this.snapshots.set(id, snapshot);

@@ -144,6 +144,10 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
       limit_exceeded: mayExceedLimit(model, by, sinceMs),
     };
   },
+  stage: (model, { path, by }, sinceMs) => ({
+    ...ofLoad(model, { path, snapshot: true }, by, sinceMs),
+    files_rejected: model.rejected.possibleIn(path).length > 0,
+  }),
   import: ofImport,
   rebuild: ofImport,
   untag: (model, { path, by, name }) => {

@@ -18,6 +18,8 @@ export interface Spec {
   readonly keepSnapshots?: number | undefined;
   readonly ignoreNew?: true | undefined;
   readonly republish?: string | undefined;
+  readonly tag?: string | undefined;
+  readonly stage?: true | undefined;
   readonly bandwidthBps?: number | undefined;
   readonly when?: string | undefined;
   readonly fileFilterRegex?: string | undefined;
@@ -38,6 +40,7 @@ export interface Job {
   readonly createdAtMs: number;
   /** What its busiest peer has fetched from the store. */
   readonly mostFetchedBytes: number;
+  readonly stagedId?: string | undefined;
   readonly scheduleId?: string | undefined;
   readonly failure?: { readonly code: string; readonly message: string } | undefined;
 }

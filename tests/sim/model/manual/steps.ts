@@ -129,6 +129,7 @@ export type Request = { readonly by: Person; readonly at: number; readonly path:
   | { readonly kind: 'tag'; readonly name: string; readonly which: Which }
   | { readonly kind: 'startJob' | 'forgetJob' }
   | { readonly kind: 'endJob'; readonly hasSucceeded: boolean }
+  | { readonly kind: 'stage'; readonly isPromoted: boolean }
   | { readonly kind: 'untag'; readonly name: string }
   | { readonly kind: 'handOver'; readonly to: Person }
   | { readonly kind: 'free'; readonly evenPinned: boolean }
