@@ -281,10 +281,9 @@ export class SnapshotService {
     attempt = NO_CLIENT,
   ): Promise<string> {
     const command = { kind: 'snapshot.tag', root, id, ...tag } as const;
-    const committed = tag.move
-      ? this.#step(attempt, command)
-      : attempt.commit(this.#options.proposer, command);
-    return (await committed) as string;
+    if (!tag.move) return (await attempt.commit(this.#options.proposer, command)) as string;
+    // A step that was sent twice has no result the second time.
+    return ((await this.#step(attempt, command)) as string | null) ?? id;
   }
 
   async untag(root: string, tag: Holder, attempt = NO_CLIENT): Promise<void> {

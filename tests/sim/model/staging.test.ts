@@ -200,6 +200,26 @@ test.serial(
 );
 
 test.serial(
+  'staging: repair keeps a staged snapshot whole, and one that has lost files is not promoted',
+  inScene(async (t, scene) => {
+    const files = (version: number) =>
+      Object.fromEntries(Array.from({ length: 8 }, (_, at) => [at, 4 * (100 * version + at) + 3]));
+    scene.store(files(1));
+    const { snapshotId: id } = await scene.publish(staging('v1'));
+    scene.store(files(2));
+    await scene.publish(staging('v2', { replicas: 1 }));
+    scene.store(files(3));
+    for (const host of scene.peers.slice(3)) {
+      host.crash(true);
+      await scene.sleep(60_000);
+    }
+    await t.throwsAsync(post(scene, 'promote', { id: 'v2' }), { code: 'snapshot_lost' });
+    await post(scene, 'promote', { id });
+    for (const [name, content] of Object.entries(files(1))) t.is(await scene.got(name), content);
+  }, 5),
+);
+
+test.serial(
   'staging: a staged snapshot counts toward the limit beside those that it would push out',
   inScene(async (t, scene) => {
     const path = `${ROOT}/a`;
