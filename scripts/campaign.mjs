@@ -35,9 +35,9 @@ const OTHER_PROGRAMS = {
     files: ['moves'],
   },
   'clients of the hub and of Alluxio, and libraries of Python': {
-    seconds: 300,
+    seconds: 400,
     programs: ['hub-clients', 'alluxio-clients', 'python-readers'],
-    files: ['hub-clients', 'hub-xet', 'alluxio-clients', 'python-page'],
+    files: ['hub-clients', 'hub-xet', 'own-models', 'alluxio-clients', 'python-page'],
   },
   'PyTorch on a folder, and the loaders of models': {
     seconds: 300,

@@ -3,7 +3,8 @@
  * snapshots with the same files have the same one.
  *
  * `main` is what the ordinary path shows to the caller: the current snapshot, that of its job, or the listing of a
- * directory that is not published or is in a live store. Any other revision is a snapshot (`snapshot-revisions.ts`).
+ * directory that is not published or is in a live store. A directory that is only staged has no `main`. Any other
+ * revision is a snapshot (`snapshot-revisions.ts`).
  */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
@@ -104,8 +105,17 @@ export class OwnRepositories {
     const root = snapshots
       ? chosenPath(snapshots, folder)
       : ((await this.#snapshots.shownAt(folder)) ?? folder);
-    if (root === folder && !(await isRepository(reader.files, folder))) return undefined;
+    if (root === folder && !(await this.#hasMain(reader, folder))) return undefined;
     return this.#list(reader, root);
+  }
+
+  /** Whether a load has brought a file of the directory for its readers, or it lies in a live store. */
+  async #hasMain({ files }: Reader, root: string): Promise<boolean> {
+    for await (const page of pagesOf((after) => files.list({ root, limit: 1, after }))) {
+      if (new LivePaths(page.liveStores ?? []).has(root)) return true;
+      if (page.files.length > 0) return !this.#snapshots.isOnlyStaged(root);
+    }
+    return false;
   }
 
   #list(reader: Reader, root: string): Promise<Listing | undefined> {
@@ -128,13 +138,6 @@ export function notLoaded({ id }: RepositoryName, folder: string): RingloadError
 /** A listing leaves out the symbolic links that lead outside the caller's paths. */
 function viewOf({ caller: { paths } }: Reader, path: string): string {
   return paths && hasLinks(path) ? JSON.stringify(paths) : '';
-}
-
-/** Whether a load has brought a file of the directory, or it lies in a live store. */
-async function isRepository(files: Reader['files'], root: string): Promise<boolean> {
-  for await (const page of pagesOf((after) => files.list({ root, limit: 1, after })))
-    if (page.files.length > 0 || new LivePaths(page.liveStores ?? []).has(root)) return true;
-  return false;
 }
 
 /** The files that a listing has in any other protocol. Undefined: there are none. */

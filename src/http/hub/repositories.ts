@@ -305,7 +305,7 @@ export class HubRepositories {
 
   async #at(reader: Reader, plain: string, root: string): Promise<HubRepository> {
     const asked = reader.files.find(`${root}/${HUB_INDEX_FILE}`);
-    const cached = () => this.#cachedIndex(reader, root);
+    const cached = () => this.#shownIndex(reader, root);
     const index = await orCached(this.#parts, root, asked, { cached, quality: 'older' });
     const opened = await this.#opened(reader, plain, index);
     const { version, sizeBytes, attributes, source } = index;
@@ -324,7 +324,7 @@ export class HubRepositories {
     return { ...parsed, root, hub: { plain, index, info: infoIn(index.attributes) } };
   }
 
-  /** After a rollback, the last load has brought another index than the snapshot has. */
+  /** After a rollback or a staged load, the last load has brought another index than the snapshot has. */
   async #shownIndex(reader: Reader, root: string): Promise<MarkedFile | undefined> {
     const page = await reader.files
       .list({ root: `${root}/${HUB_INDEX_FILE}`, limit: 1 })

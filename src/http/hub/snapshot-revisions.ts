@@ -7,6 +7,11 @@
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { toRingloadError, type ErrorCode } from '../../base/errors.ts';
 import { snapshotPathOf, snapshotPlaceOf } from '../../base/model/snapshots/snapshot-path.ts';
+import {
+  activeJobsAround,
+  recordsAround,
+  type LoadedState,
+} from '../../cluster/state/records/loaded-paths.ts';
 import { resolveSnapshot } from '../../cluster/state/snapshots/snapshot-ids.ts';
 import {
   inOrderOfKeeping,
@@ -24,7 +29,7 @@ const COMMIT_MAX_COUNT = 100_000;
 const UNLISTED: readonly ErrorCode[] = ['snapshot_lost', 'peer_unreachable'];
 
 export interface SnapshotRevisionsParts {
-  readonly state: () => Pick<SnapshotState, 'snapshots'>;
+  readonly state: () => LoadedState & Pick<SnapshotState, 'snapshots'>;
   readonly files: Pick<SnapshotReader, 'shownSnapshots'>;
   readonly currency: Pick<Currency, 'serve'>;
 }
@@ -64,6 +69,15 @@ export class SnapshotRevisions {
     const shown = await this.#parts.files.shownSnapshots(path);
     const above = shown.find(({ root }) => isAtOrBelow(root, path));
     return above && rootIn(above, above.id, path);
+  }
+
+  /** Whether loads have brought the path only for snapshots, of which none is current. */
+  isOnlyStaged(path: string): boolean {
+    const state = this.#parts.state();
+    if (state.snapshots.isAround(path) || recordsAround(state, path).length > 0) return false;
+    const loads = activeJobsAround(state, path).map(({ spec }) => spec);
+    if (loads.some(({ snapshot }) => !snapshot)) return false;
+    return this.#setsAt(path).length > 0 || loads.some(({ stage }) => stage);
   }
 
   /** @param name a tag, an id, or the number with which an id begins */

@@ -155,7 +155,7 @@ step('in a job, main is its snapshot and any other revision means itself', async
 step('every peer follows a tag at once, and the library is led to its commit', async (t) => {
   for (const version of [V1, V3, V1]) {
     const { id, commit } = kept.get(version)!;
-    await admin('snapshot', 'tag', ROOT, 'prod', id);
+    await admin('snapshot', 'tag', ROOT, 'prod', id, '--move');
     for (const peer of [...peers, ...peers]) t.is(await weights(ID, 'prod', { peer }), version);
     const { status, headers } = await ask(`${ID}/resolve/prod/weights`, {
       method: 'HEAD',
@@ -163,7 +163,6 @@ step('every peer follows a tag at once, and the library is led to its commit', a
       redirect: 'manual',
     });
     t.deepEqual([status, headers.get('location')], [307, `/hf/${ID}/resolve/${commit}/weights`]);
-    await admin('snapshot', 'untag', ROOT, 'prod');
   }
 });
 
@@ -180,6 +179,39 @@ step('the models in one snapshot directory each have their own commits', async (
   t.deepEqual(Object.keys(await refsOf('many/goes')), ['refs/tags/old']);
   t.deepEqual(await json('api/models/many/goes/auth-check'), {});
   t.regex(String(await weights('many/none', 'old')), /^404 RepoNotFound /);
+});
+
+step('a staged snapshot is a revision, and becomes main only when it is promoted', async (t) => {
+  const [id, root] = ['org/staged', `${PREFIX}/org/staged`];
+  putOnHub(id, 7);
+  for (const [tag, version, main] of [
+    ['first', V1, /^404 RevisionNotFound .* no current snapshot/],
+    ['second', V2, new RegExp(`^${V1}$`)],
+  ] as const) {
+    put(id, version);
+    await admin('load', root, '--snapshot', '--tag', tag, '--stage');
+    const commit = (await refsOf(id))[`refs/tags/${tag}`]!;
+    for (const revision of [tag, commit])
+      t.deepEqual(await seenAt(id, revision), [commit, version]);
+    t.regex(String(await weights(id)), main);
+    await admin('snapshot', 'promote', root, tag);
+    t.deepEqual(await seenAt(id, 'main'), [commit, version]);
+  }
+  t.deepEqual(askedOfHub(id), []);
+});
+
+step('a staged model of the hub is a revision, and main stays', async (t) => {
+  const [id, root] = ['org/tried', 'hf://org/tried'];
+  putOnHub(id, V1);
+  const { commit } = await publish(root, id);
+  const staged = putOnHub(id, V2);
+  await admin('load', root, '--snapshot', '--tag', 'next', '--stage');
+  for (const isAway of [false, true]) {
+    doors.stores.hub.setAway(isAway);
+    for (const revision of ['next', staged]) t.deepEqual(await seenAt(id, revision), [staged, V2]);
+    t.deepEqual(await seenAt(id, 'main'), [commit, V1]);
+  }
+  doors.stores.hub.setAway(false);
 });
 
 step('the snapshots of a model of the hub are revisions too, also without the hub', async (t) => {

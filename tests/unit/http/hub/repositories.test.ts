@@ -3,6 +3,7 @@ import { sleep } from '../../../../src/base/clock.ts';
 import { RingloadError } from '../../../../src/base/errors.ts';
 import { CORRUPT } from '../../../../src/cache/file-catalog.ts';
 import { HubRepositories } from '../../../../src/http/hub/repositories.ts';
+import { HUB_INDEX_FILE } from '../../../../src/stores/hub/kind.ts';
 import { systemClock } from '../../../support/ufs-dependencies.ts';
 import { fakeRepositories } from './fake-repositories.ts';
 
@@ -46,4 +47,26 @@ test('hub repositories: a directory has a name only if that name leads back to i
   };
   for (const [path, name] of Object.entries(names))
     t.is(await fakeRepositories('s3://models').nameOf(path), name, path);
+});
+
+test('hub repositories: without the hub, a slow main is the current snapshot and not the last load', async (t) => {
+  const textOf = (commit: string) => Buffer.from(JSON.stringify({ id: 'org/model', commit }));
+  const indexOf = (version: string) => {
+    return { path: `${ROOT}/${HUB_INDEX_FILE}`, version, sizeBytes: textOf(version).length };
+  };
+  const parts = {
+    clock: systemClock,
+    prefixes: () => [],
+    stores: { mounts: [] },
+    reach: { ask: (_path: string, _request: unknown, instead: () => unknown) => instead() },
+    revisions: { recordOf: () => Promise.resolve(indexOf('staged')) },
+  };
+  const files = {
+    find: () => new Promise(() => undefined),
+    list: () => Promise.resolve({ files: [{ ...indexOf('current'), snapshot: '1' }] }),
+    open: ({ version }: { version: string }) => Promise.resolve({ body: [textOf(version)] }),
+  };
+  const repositories = new HubRepositories({ xetThresholdBytes: 0 }, parts as never);
+  const name = { kind: 'models', id: 'org/model', revision: 'main' };
+  t.like(await repositories.open({ caller: {}, files } as never, name), { commit: 'current' });
 });
