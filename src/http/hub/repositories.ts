@@ -132,6 +132,11 @@ export class HubRepositories {
     return this.#ownNames.nameOf(path);
   }
 
+  /** Whether a directory of this name would hide the hub's repository. */
+  mayBecomeOwn(name: RepositoryName): boolean {
+    return this.#ownNames.foldersOf(name).length > 0;
+  }
+
   /** Undefined: the name is not own. @throws as {@link open} */
   async ownRefs(reader: Reader, name: RepositoryName): Promise<OwnRefs | undefined> {
     const own = await this.#ownFolderOf(name);

@@ -273,12 +273,13 @@ function redirectToCommit({ ctx, name, repository: { root, commit } }: Asked): b
 }
 
 /** Lets the serving thread find the further files of the repository by itself. */
-function advise({ ctx, name: { revision }, repository }: Asked, name: string): void {
+function advise({ ctx, name: asked, repositories, repository }: Asked, name: string): void {
+  const { revision } = asked;
   const { commit, files, hub } = repository;
   const isPinned = revision === commit;
-  // A thread notices a publication at the ordinary path. It cannot notice that a tag has moved.
+  // A thread notices a publication at the ordinary path. It cannot notice that a tag has moved, or a name is own.
   const root = revision === DEFAULT_REVISION ? livePathOf(repository.root) : repository.root;
-  if (!isPinned && snapshotPlaceOf(root)) return;
+  if (!isPinned && (snapshotPlaceOf(root) || (hub && repositories.mayBecomeOwn(asked)))) return;
   const [, prefix = '', encoded = ''] = RESOLVE.exec(ctx.state.path) ?? [];
   if (ctx.method === 'HEAD' || decodeURIComponent(encoded) !== name) return;
   if (files.length > ADVISED_MAX_FILES) return;

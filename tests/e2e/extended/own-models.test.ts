@@ -59,6 +59,7 @@ requires(NO_CLIENT ?? missingFor(PREVIOUS))(
       peers: 2,
       program: releasedProgram(PREVIOUS),
       token: 'admin',
+      args: ['--guest-label', 'role=serve'],
       mounts: [`file://${store},inodes=ignore`, `hf://acme,endpoint=${hub.url}`],
       env: {
         RINGLOAD_ACCESS_FILE: accessFile,
@@ -125,10 +126,14 @@ requires(NO_CLIENT ?? missingFor(PREVIOUS))(
     await write(1, 'acme/staged');
     await admin('load', `file://${store}/acme/staged`, '--snapshot', '--tag', 'next', '--stage');
     await admin('snapshot', 'tag', root, 'prod', 'v1');
-    const guest = await cluster.newGuest('--hf-repositories', '');
+    await admin('snapshot', 'tag', root, 'v1', 'v1', '--on', 'role=serve');
+    const guest = await cluster.newGuest('--hf-repositories', '', '--label', 'role=serve');
     guest.program = DEFAULT_PROGRAM;
     await guest.start();
-    await guest.waitReady();
+    const probe = () => guest.api.json('GET', `/readyz?path=${root}&snapshot=v1`);
+    const untilCopied = () =>
+      cluster.waitFor(() => probe().then(Boolean, () => false), 'v1 at the guest');
+    await untilCopied();
     const { snapshots } = JSON.parse(await admin('snapshot', 'list', root, '--json')) as {
       snapshots: SnapshotStatus[];
     };
@@ -155,6 +160,13 @@ requires(NO_CLIENT ?? missingFor(PREVIOUS))(
     const job = jobTokenOf({ own: 'server', snapshots: choiceOf({ root, id }) });
     await expectVersions(old, { main: 1, prod: 2, next: 3 }, { ...newHome('job'), HF_TOKEN: job });
     await expectVersions(guest, { main: 2, prod: 2, v1: 1 });
+
+    t.log('the guest alone');
+    await Promise.all([old.kill(), first.kill()]);
+    await guest.stop();
+    await guest.start();
+    await untilCopied();
+    await expectVersions(guest, { [v1]: 1, v1: 1 }, newHome('alone'));
     t.deepEqual(
       hub.requests.filter(({ url }) => /chat|staged/.test(url)),
       [],

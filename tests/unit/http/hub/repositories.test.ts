@@ -57,6 +57,7 @@ test('hub repositories: without the hub, a slow main is the current snapshot and
   const parts = {
     clock: systemClock,
     prefixes: () => [],
+    directories: [],
     stores: { mounts: [] },
     reach: { ask: (_path: string, _request: unknown, instead: () => unknown) => instead() },
     revisions: { recordOf: () => Promise.resolve(indexOf('staged')) },

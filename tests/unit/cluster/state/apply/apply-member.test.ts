@@ -1,6 +1,6 @@
 import test from 'ava';
 import { clusterId, epoch, peerId } from '../../../../../src/base/ids.ts';
-import { isOnRing } from '../../../../../src/cluster/state/records/member.ts';
+import { isOnRing, repositoryPrefixesOf } from '../../../../../src/cluster/state/records/member.ts';
 import { Ring } from '../../../../../src/ring/ring.ts';
 import { announcement, World } from '../support.ts';
 
@@ -86,6 +86,18 @@ test('member commands: what is no announcement is refused, what is too much is l
   t.is(known?.state, 'joining');
   t.is(known?.raftId, 2 as never);
   t.false('extra' in (known ?? {}));
+});
+
+test('member.announce: the directory of own models enters the state only in its format', (t) => {
+  const w = new World().found('p1', 'p2');
+  const prefixesIn = (format: number, own: string): string[] => {
+    w.state = { ...w.state, format };
+    w.announce('p2', { repositories: 's3://models', reads: { format: 13, generation: 1 } });
+    return repositoryPrefixesOf(w.state.members, own);
+  };
+  t.deepEqual(prefixesIn(12, ''), []);
+  t.deepEqual(prefixesIn(13, ''), ['s3://models']);
+  t.deepEqual(prefixesIn(13, 's3://other'), ['s3://other', 's3://models']);
 });
 
 test('epoch: grows exactly when the set of owners or a weight changes', (t) => {
