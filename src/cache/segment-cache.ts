@@ -20,6 +20,8 @@ export interface SegmentKey {
   readonly segmentSizeBytes: number;
   /** 0-based. */
   readonly index: number;
+  /** The time of the file in seconds. It is no part of the segment's name: see {@link isOtherUpload}. */
+  readonly timeS?: number;
 }
 
 /** A segment that a peer is asked for. */
@@ -31,16 +33,29 @@ export interface AskedKey extends SegmentKey {
 /** The path of segments that hold written bytes for a load. It is below no mount, so no rule applies. */
 export const HELD_PATH = 'written://held';
 
+type SegmentedFile = Omit<SegmentKey, 'index' | 'timeS'> & { readonly mtimeMs?: number };
+
 /** The key of the `index`-th segment of a file, from the file's record. */
-export function segmentKeyOf(
-  { path, version, segmentSizeBytes }: Omit<SegmentKey, 'index'>,
-  index: number,
-): SegmentKey {
-  return { path: livePathOf(path), version, segmentSizeBytes, index };
+export function segmentKeyOf(file: SegmentedFile, index: number): SegmentKey {
+  const { version, segmentSizeBytes, mtimeMs = 0 } = file;
+  const path = livePathOf(file.path);
+  const timeS = Math.floor(mtimeMs / 1000) >>> 0;
+  return timeS === 0
+    ? { path, version, segmentSizeBytes, index }
+    : { path, version, segmentSizeBytes, index, timeS };
+}
+
+/**
+ * Whether a segment was stored for another time of its file than the one that is asked for. Some stores keep a
+ * version when the bytes change, so the cache does not find such a segment if it was only read through. For a
+ * loaded one the record vouches, and a load compares its bytes (`load/job/owner/rewritten-files.ts`).
+ */
+export function isOtherUpload(storedS = 0, askedS = 0): boolean {
+  return storedS !== askedS && storedS !== 0 && askedS !== 0;
 }
 
 export function* segmentKeysOf(
-  file: Omit<SegmentKey, 'index'> & { readonly sizeBytes: number },
+  file: SegmentedFile & { readonly sizeBytes: number },
 ): Generator<SegmentKey> {
   for (let index = 0; index * file.segmentSizeBytes < file.sizeBytes; index += 1) {
     yield segmentKeyOf(file, index);
@@ -105,6 +120,8 @@ export interface ResidentSegment {
   readonly crc32c: number;
   /** The job that loaded it; absent when a reader caused the load. */
   readonly loadedBy?: JobId;
+  /** That of the key with which it was stored. */
+  readonly timeS?: number;
   /** Only in a listing: see {@link SegmentCache.retire}. */
   readonly isRetired?: true;
 }

@@ -5,7 +5,7 @@
 import type { SumAlgorithm } from '../base/checksums/crc-combine.ts';
 import { invariant } from '../base/invariant.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
-import { isTimeOf } from '../base/model/timed-version.ts';
+import { isRewrite, isTimeOf } from '../base/model/timed-version.ts';
 import type { Endpoint } from '../base/net/endpoint.ts';
 import type { ResponseHead } from '../base/net/http-head.ts';
 import type { StopSignal } from '../base/stop-signal.ts';
@@ -25,6 +25,8 @@ export interface RangeRequest {
   readonly versionId?: string;
   /** An object with this time or a later one is another version. Only `timed-versions.ts` sets it. */
   readonly beforeMs?: number;
+  /** The time of the file in seconds, as the caller knows it. */
+  readonly timeS?: number | undefined;
   /** Size of the whole object as listed. A response with another size is refused. */
   readonly sizeBytes: number;
   readonly offset: number;
@@ -47,9 +49,10 @@ export interface RangeRequest {
 
 /** Whether an object with the ETag of the range's version is that version, if it has this time. */
 export function hasTimeOf(
-  { version, beforeMs = Infinity }: RangeRequest,
+  { version, beforeMs = Infinity, timeS = 0, importer }: RangeRequest,
   mtimeMs: number,
 ): boolean {
+  if (!importer && isRewrite(version, 1000 * timeS, mtimeMs)) return false;
   return mtimeMs < beforeMs && isTimeOf(version, mtimeMs);
 }
 

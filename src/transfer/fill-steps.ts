@@ -12,6 +12,7 @@ import { failpoint, pausePoint } from '../base/failpoint.ts';
 import { invariant } from '../base/invariant.ts';
 import { inOneTurn } from '../base/threads/in-groups.ts';
 import type { Admission, SegmentCache, SegmentKey } from '../cache/segment-cache.ts';
+import { kindOf } from '../stores/table.ts';
 import type { DataPlane, FillResult } from './data-plane.ts';
 import type { Fill } from './fill.ts';
 import type { Bandwidth } from './limits/bandwidth.ts';
@@ -80,10 +81,15 @@ export class FillSteps<Kind extends Fill> {
   /** False: the fill comes back when the cache has made room. */
   #place(fill: Kind): boolean {
     if (fill.reservation) return true;
-    const { key, lengthBytes, job } = fill.request;
+    const { lengthBytes, job } = fill.request;
     const admission = admissionOf(fill.request);
     const waiting = givesWay(fill.urgency) ? this.#unplaced.get(admission) : undefined;
-    fill.reservation = this.#options.cache.reserveNow(key, lengthBytes, job, admission);
+    fill.reservation = this.#options.cache.reserveNow(
+      storedKeyOf(fill),
+      lengthBytes,
+      job,
+      admission,
+    );
     if (fill.reservation) return true;
     if (waiting) waiting.push(fill);
     else void this.#makeRoom(fill, admission);
@@ -106,9 +112,14 @@ export class FillSteps<Kind extends Fill> {
   }
 
   async #reserve(fill: Kind): Promise<undefined> {
-    const { key, lengthBytes, job } = fill.request;
+    const { lengthBytes, job } = fill.request;
     const { cache } = this.#options;
-    fill.reservation = await cache.reserve(key, lengthBytes, job, admissionOf(fill.request));
+    fill.reservation = await cache.reserve(
+      storedKeyOf(fill),
+      lengthBytes,
+      job,
+      admissionOf(fill.request),
+    );
   }
 
   #choose(fill: Kind): Promise<unknown> | undefined {
@@ -224,4 +235,9 @@ function outcomeOf({ request, reservation, result, source }: Fill): LoadOutcome 
     job === undefined ? { key, lengthBytes, crc32c } : { key, lengthBytes, crc32c, loadedBy: job };
   const isCopied = source.kind === 'peer';
   return { segment, filled: true, own: true, digest, sum, isChecked, isCopied, attributes };
+}
+
+/** Where a version tells the bytes, another time is no reason to fetch them again. */
+function storedKeyOf({ request: { key } }: Fill): SegmentKey {
+  return key.timeS === undefined || kindOf(key.path)?.mayKeepVersions ? key : { ...key, timeS: 0 };
 }

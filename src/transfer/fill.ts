@@ -147,7 +147,7 @@ function storeSourceOf({
   job,
   importer,
 }: LoadRequest): FillSource {
-  const { path, version, index, segmentSizeBytes } = key;
+  const { path, version, index, segmentSizeBytes, timeS } = key;
   const offset = index * segmentSizeBytes;
   const mayBeReplaced = job === undefined;
   const range = {
@@ -157,6 +157,7 @@ function storeSourceOf({
     offset,
     length: lengthBytes,
     mayBeReplaced,
+    timeS,
   };
   return { kind: 'ufs', range: importer ? { ...range, importer } : range };
 }

@@ -13,7 +13,12 @@ import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import type { ObjectAttributes } from '../base/model/object-attributes.ts';
 import { inOneTurn } from '../base/threads/in-groups.ts';
-import { segmentName, type SegmentKey, type SegmentCache } from '../cache/segment-cache.ts';
+import {
+  isOtherUpload,
+  segmentName,
+  type SegmentKey,
+  type SegmentCache,
+} from '../cache/segment-cache.ts';
 import type { Bandwidth } from './limits/bandwidth.ts';
 import { CopyRoute, isUnreached } from './peers/copy-route.ts';
 import type { DataPlane } from './data-plane.ts';
@@ -175,7 +180,10 @@ export class SegmentLoader {
 
   /** Follows the running fill of that segment; undefined when there is none that can be followed now. */
   follow(key: SegmentKey): Following | undefined {
-    return this.#fills.get(segmentName(key))?.trail?.follow();
+    const fill = this.#fills.get(segmentName(key));
+    return fill && !isOtherUpload(fill.request.key.timeS, key.timeS)
+      ? fill.trail?.follow()
+      : undefined;
   }
 
   /** Of a running fill that can be followed. */
@@ -293,6 +301,7 @@ export class SegmentLoader {
       const { request, leave } = waiter;
       if (leave) request.signal.removeEventListener('abort', leave);
       if (request === fill.request) waiter.end(outcome);
+      else if (isOtherUpload(fill.request.key.timeS, request.key.timeS)) void this.#lookUp(waiter);
       else if (!isFailure && !isOutdated(outcome, request)) waiter.end({ ...outcome, own: false });
       else if (isFailure && (waiter.hasRepeated || !mayDoBetter(request, fill.request, outcome)))
         waiter.end(outcome);

@@ -20,7 +20,7 @@ type Kind = 'timed' | 'unchecked';
 
 const SUFFIX = /-@(timed|unchecked):(\d+)$/;
 /** Some gateways give zeros for every file that they have not written themselves. */
-const UNCHECKED_HASH = /^(?!0{32})[\da-f]{32}(?:-\d+)?-@unchecked:\d+$/;
+const HASH = /^(?!0{32})[\da-f]{32}(?:-\d+)?$/i;
 /** A store's listings and lookups may differ by so much. */
 const TIME_SLACK_MS = 1000;
 
@@ -33,10 +33,16 @@ export function storeVersionOf(version: string): string {
   return version.replace(SUFFIX, '');
 }
 
+/** The ETags of a write's condition as the store knows them. */
+export function storeTagsOf(tags: string): string {
+  return tags.replaceAll(/-@unchecked:\d+/g, '');
+}
+
 /** The file as an S3 client gets it. */
 export function asAtStore<File extends Pick<Versioned, 'version'>>(file: File): File {
   const { version } = file;
-  return UNCHECKED_HASH.test(version) ? { ...file, version: storeVersionOf(version) } : file;
+  const found = version.includes('-@unchecked:') && storeVersionOf(version);
+  return found && HASH.test(found) ? { ...file, version: found } : file;
 }
 
 /** Whether an object with the ETag of the version and with this time is that version. 0: the store tells none. */
@@ -46,11 +52,22 @@ export function isTimeOf(version: string, mtimeMs: number): boolean {
   return Math.abs(Math.floor(mtimeMs / 1000) - Number(seconds)) * 1000 <= TIME_SLACK_MS;
 }
 
+/**
+ * Whether a later time has to count as other bytes, because nothing is left to compare them with. The same bytes
+ * keep their ETag in a new upload only if that is a hash.
+ */
+export function isRewrite(version: string, knownMs: number, mtimeMs: number): boolean {
+  return isLaterUpload(mtimeMs, knownMs) && !HASH.test(storeVersionOf(version));
+}
+
+function isLaterUpload(mtimeMs: number, knownMs: number): boolean {
+  return knownMs > 0 && isLaterTime(mtimeMs, knownMs + TIME_SLACK_MS);
+}
+
 /** Whether the bytes of the record may be others than the object's, although their versions are equal. */
 export function mayBeRewritten(record: Versioned, object: Versioned): boolean {
   if (record.version !== object.version || object.sizeBytes === 0) return false;
-  const isLater = isLaterTime(object.mtimeMs, record.mtimeMs + TIME_SLACK_MS);
-  return record.sizeBytes !== object.sizeBytes || (isLater && record.mtimeMs > 0);
+  return record.sizeBytes !== object.sizeBytes || isLaterUpload(object.mtimeMs, record.mtimeMs);
 }
 
 /** The object under a version that cannot find the record's bytes by mistake. */

@@ -1,7 +1,7 @@
 /**
- * The index of resident segments: entries of 15 words in typed arrays, found through linear hashing
+ * The index of resident segments: entries of 16 words in typed arrays, found through linear hashing
  * with chains. Each insertion adds at most one bucket, so no insertion has to rebuild the whole
- * table. An entry costs 60 bytes, and a bucket costs 4 bytes for 1.5 entries. Other threads look
+ * table. An entry costs 64 bytes, and a bucket costs 4 bytes for 1.5 entries. Other threads look
  * segments up in the same memory: every change of a chain or a place happens under its lock.
  *
  * The index only stores words. The segment table decides what is leased and what is counted.
@@ -15,6 +15,7 @@ import {
   CHAIN_NEXT,
   CRC,
   type EntryId,
+  FILE_TIME,
   LENGTH,
   NO_ENTRY,
   OFFSET,
@@ -90,8 +91,9 @@ export class SegmentIndex {
     return entries.byteLength + buckets.byteLength;
   }
 
-  find(hash: KeyHash): EntryId {
-    return this.#memory.find(hash);
+  /** @param timeS as in `SegmentKey` */
+  find(hash: KeyHash, timeS?: number): EntryId {
+    return this.#memory.ifOfTime(this.#memory.find(hash), timeS);
   }
 
   /** The hash must not be present. */
@@ -105,6 +107,7 @@ export class SegmentIndex {
       readonly leaseSet: number;
       /** Seconds by the clock of the cache. */
       readonly stamp: number;
+      readonly timeS?: number | undefined;
       /** Flags of `STANDING`. */
       readonly standing: number;
     },
@@ -121,6 +124,7 @@ export class SegmentIndex {
     chunk[base + CRC] = entry.crc32c;
     chunk[base + LEASE_SET] = entry.leaseSet;
     chunk[base + STAMP] = entry.stamp;
+    chunk[base + FILE_TIME] = entry.timeS ?? 0;
     chunk[base + SLOT_FLAGS] = LIVE | entry.standing;
     this.#place(id, entry);
     this.#chain(id, memory.bucketOf(hash[0] ?? 0));
@@ -257,6 +261,9 @@ export class SegmentIndex {
   }
   setLeaseSet(id: EntryId, leaseSet: number): void {
     this.#setWord(id, LEASE_SET, leaseSet);
+  }
+  timeOf(id: EntryId): number {
+    return this.#word(id, FILE_TIME);
   }
   stampOf(id: EntryId): number {
     return this.#word(id, STAMP);

@@ -3,13 +3,14 @@
  * writes it through {@link SegmentIndex}; other threads look segments up with {@link SharedSegments}.
  */
 import { GrowingMemory, SequenceLock } from '../../base/threads/shared-memory.ts';
+import { isOtherUpload } from '../segment-cache.ts';
 import type { KeyHash } from './key-hash.ts';
 
 /** Number of an entry, 1 or more. */
 export type EntryId = number;
 export const NO_ENTRY = 0;
 
-export const WORDS = 15;
+export const WORDS = 16;
 export const CHAIN_NEXT = 6;
 /** The region slot in the low 24 bits, and flags above. */
 export const SLOT_FLAGS = 8;
@@ -17,6 +18,8 @@ export const OFFSET = 9;
 export const LENGTH = 10;
 export const CRC = 11;
 export const RECORD_OFFSET = 12;
+/** `timeS` of the key, or 0. */
+export const FILE_TIME = 15;
 export const SLOT_MASK = 0xff_ffff;
 /** Flags of an entry. With none of them, the segment is in the stable part: see `read-policy.ts`. */
 export const ON_TRIAL = 1 << 27;
@@ -31,7 +34,7 @@ const CHUNK_ENTRIES = 1 << CHUNK_BITS;
 const BUCKET_CHUNK_BITS = 14;
 const BUCKET_CHUNK = 1 << BUCKET_CHUNK_BITS;
 const INITIAL_BUCKET_BITS = 10;
-/** Room for 71 million segments. */
+/** Room for 67 million segments. */
 const ENTRIES_MAX_BYTES = 2 ** 32 - 2 ** 16;
 const BUCKETS_MAX_BYTES = 2 ** 28;
 
@@ -120,6 +123,17 @@ export class SegmentMemory {
       id = chunk[base + CHAIN_NEXT] ?? NO_ENTRY;
     }
     return NO_ENTRY;
+  }
+
+  /** The time for which the segment was read through. 0: it is loaded, or has no time. */
+  readThroughTimeOf(id: EntryId): number {
+    const [chunk, base] = [this.chunk(id), this.base(id)];
+    return (chunk?.[base + SLOT_FLAGS] ?? 0) & LOADED ? 0 : (chunk?.[base + FILE_TIME] ?? 0);
+  }
+
+  /** The entry, if it serves a key with this time. */
+  ifOfTime(id: EntryId, timeS: number | undefined): EntryId {
+    return id !== NO_ENTRY && isOtherUpload(this.readThroughTimeOf(id), timeS) ? NO_ENTRY : id;
   }
 
   bucketOf(hashWord: number): number {

@@ -61,6 +61,8 @@ export interface NewSegment extends SegmentLocation {
   readonly crc32c: number;
   readonly digest: bigint;
   readonly loadedBy: JobId | undefined;
+  /** As in `SegmentKey`. */
+  readonly timeS?: number | undefined;
   /** The group of its path (see `retention.ts`). */
   readonly group?: string;
   /** See `cohorts.ts`. */
@@ -186,6 +188,7 @@ export class SegmentTable {
       digestHigh: Number(segment.digest >> 32n),
       leaseSet,
       stamp: segment.stamp ?? 0,
+      timeS: segment.timeS,
       standing: isLoaded ? LOADED : Number(segment.isOnTrial === true) * ON_TRIAL,
     });
     if (isLoaded) this.changeCount++;

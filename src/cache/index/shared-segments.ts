@@ -75,6 +75,7 @@ interface Found {
 /** A segment that was just moved is looked up again. */
 const ATTEMPT_MAX_COUNT = 3;
 const NO_CHECKSUMS = new Uint32Array(0);
+const NO_SUCH_TIME = -1;
 const CHAIN_MAX_COUNT = 1000;
 const RECORDS_MAX_BYTES = 4 * 1024 * 1024;
 
@@ -99,18 +100,18 @@ export class SharedSegments {
 
   /** Undefined: not resident, or the main thread has to find out. Close it after the last read. */
   open(key: SegmentKey, hash = hashSegmentKey(key)): HeldSegment | undefined {
-    return this.#enter(hash, (found) => this.#checksumsOf(key, hash, found));
+    return this.#enter(hash, key.timeS, (found) => this.#checksumsOf(key, hash, found));
   }
 
   /** As {@link open}, but the segment counts as read only after {@link markRead}. */
   locate(key: SegmentKey, hash = hashSegmentKey(key)): HeldSegment | undefined {
-    return this.#enter(hash, (found) => this.#checksumsOf(key, hash, found), false);
+    return this.#enter(hash, key.timeS, (found) => this.#checksumsOf(key, hash, found), false);
   }
 
   /** After {@link open} or {@link locate} has failed: the read of the segment's record, if one is under way. */
   pendingRecord(key: SegmentKey): Promise<unknown> | undefined {
     if (this.#fetches.size === 0) return undefined;
-    const found = this.#find(hashSegmentKey(key));
+    const found = this.#find(hashSegmentKey(key), key.timeS);
     return found && this.#fetches.get(this.#nameOf(found));
   }
 
@@ -125,31 +126,33 @@ export class SharedSegments {
     if (Atomics.load(this.#options.cache.isRead, 0) === 0) return false;
     const hash = hashSegmentKey(key);
     const memory = this.#memory;
-    return memory.lock.read(() => memory.find(hash, CHAIN_MAX_COUNT))?.value === NO_ENTRY;
+    const find = (): EntryId => memory.ifOfTime(memory.find(hash, CHAIN_MAX_COUNT), key.timeS);
+    return memory.lock.read(find)?.value === NO_ENTRY;
   }
 
   /**
    * The segment whose key has this hash, to be read as a whole: its blocks have no checksums of
-   * their own, unless there is one block only.
+   * their own, unless there is one block only. A hash tells no time, so it finds no segment that needs one.
    */
   openWhole(hash: KeyHash): HeldSegment | undefined {
-    return this.#enter(hash, () => NO_CHECKSUMS);
+    return this.#enter(hash, NO_SUCH_TIME, () => NO_CHECKSUMS);
   }
 
   #enter(
     hash: KeyHash,
+    timeS: number | undefined,
     checksumsOf: (found: Found) => Uint32Array | undefined,
     isRead = true,
   ): HeldSegment | undefined {
     const board = this.#board;
     const { reader, isBarred } = this.#options.cache;
     if (Atomics.load(isBarred, 0) === 1) return undefined;
-    let found = this.#find(hash);
+    let found = this.#find(hash, timeS);
     for (let attempt = 0; found && attempt < ATTEMPT_MAX_COUNT; attempt++) {
       const { slot, offset } = found;
       board.enter(reader, slot);
       // Why again: the region may have been emptied before this thread was counted as its user.
-      found = this.#find(hash);
+      found = this.#find(hash, timeS);
       if (found?.slot === slot && found.offset === offset) {
         const held = this.#hold(found, checksumsOf);
         if (!held) board.leave(reader, slot);
@@ -161,10 +164,10 @@ export class SharedSegments {
     return undefined;
   }
 
-  #find(hash: KeyHash): Found | undefined {
+  #find(hash: KeyHash, timeS: number | undefined): Found | undefined {
     const memory = this.#memory;
     return memory.lock.read(() => {
-      const id = memory.find(hash, CHAIN_MAX_COUNT);
+      const id = memory.ifOfTime(memory.find(hash, CHAIN_MAX_COUNT), timeS);
       const chunk = id === NO_ENTRY ? undefined : memory.chunk(id);
       if (!chunk) return undefined;
       const base = memory.base(id);

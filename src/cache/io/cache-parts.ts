@@ -123,8 +123,14 @@ export async function recordOf(copy: SegmentCopy): Promise<SegmentRecord | undef
 
 export function residentOf({ table }: CacheParts, id: EntryId, key: SegmentKey): ResidentSegment {
   const loadedBy = table.loadedByOf(id);
-  const segment = { key, lengthBytes: table.index.lengthOf(id), crc32c: table.index.crc32cOf(id) };
-  return loadedBy === undefined ? segment : { ...segment, loadedBy };
+  const timeS = table.index.timeOf(id);
+  return {
+    key,
+    lengthBytes: table.index.lengthOf(id),
+    crc32c: table.index.crc32cOf(id),
+    ...(loadedBy !== undefined && { loadedBy }),
+    ...(timeS !== 0 && { timeS }),
+  };
 }
 
 /** The region with this slot, and its directory. */

@@ -145,6 +145,7 @@ export class FileReservation implements Reservation {
       blockCrc32c,
       loadedBy,
       isLoaded,
+      timeS: key.timeS,
       isOnTrial: !isLoaded && !stableIn,
       group: '',
       label: '',

@@ -420,7 +420,7 @@ export class FileSegmentCache implements SegmentCache {
 
   #find(key: SegmentKey): EntryId {
     const { index } = this.#parts.table;
-    const id = index.find(this.#wiring.hashKey(key));
+    const id = index.find(this.#wiring.hashKey(key), key.timeS);
     return id === NO_ENTRY || placeOf(this.#parts, index.slotOf(id)).directory.purging
       ? NO_ENTRY
       : id;

@@ -201,7 +201,7 @@ export class Reservations {
     );
     if (quota) throw quotaFull(key.path, lengthBytes, quota);
     return {
-      key: segmentKeyOf(key, key.index),
+      key: segmentKeyOf({ ...key, mtimeMs: 1000 * (key.timeS ?? 0) }, key.index),
       hash: this.#wiring.hashKey(key),
       lengthBytes,
       loadedBy,

@@ -6,8 +6,8 @@ import type { JobId } from '../../base/ids.ts';
 import type { NewSegment } from '../index/segment-table.ts';
 
 /** Words of a segment. The first four are its hash. */
-const [DIGEST_LOW, DIGEST_HIGH, OFFSET, LENGTH, CRC, RECORD, JOBS, WORDS] = [
-  4, 5, 6, 7, 8, 9, 10, 11,
+const [DIGEST_LOW, DIGEST_HIGH, OFFSET, LENGTH, CRC, RECORD, TIME, JOBS, WORDS] = [
+  4, 5, 6, 7, 8, 9, 10, 11, 12,
 ];
 /** In place of the number of its jobs. */
 const DROPPED = 2 ** 32 - 1;
@@ -45,6 +45,7 @@ export class FoundSegments {
     words[at + LENGTH] = segment.lengthBytes;
     words[at + CRC] = segment.crc32c;
     words[at + RECORD] = segment.indexOffset;
+    words[at + TIME] = segment.timeS ?? 0;
     words[at + JOBS] = this.#numberOf(loadedBy ?? `\0${isLoaded}`, {
       loadedBy,
       isLoaded,
@@ -82,6 +83,7 @@ export class FoundSegments {
         lengthBytes: word(LENGTH),
         crc32c: word(CRC),
         indexOffset: word(RECORD),
+        timeS: word(TIME),
         loadedBy: jobs.loadedBy,
         isLoaded: jobs.isLoaded,
         leases: jobs.leases,

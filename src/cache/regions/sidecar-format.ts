@@ -64,6 +64,8 @@ export interface SegmentRecord {
   readonly loadedBy: JobId | undefined;
   /** False: it was read through. */
   readonly isLoaded: boolean;
+  /** As in {@link SegmentKey}. It follows the checksums of the blocks. 0: the record has none. */
+  readonly timeS: number;
   /**
    * The bytes of the record, from which {@link decodeBody} reads the rest. They are valid only as
    * long as the buffer that they were read into.
@@ -131,22 +133,21 @@ export function encodeSegmentRecord(
     readonly blockCrc32c: Uint32Array;
     readonly loadedBy: JobId | undefined;
     readonly isLoaded?: boolean;
+    readonly timeS?: number | undefined;
   },
   seal: Seal,
 ): Uint8Array {
   const {
     loadedBy: job = segment.isLoaded ? LOADED_ELSEWHERE : '',
     key: { path, version },
+    timeS = 0,
   } = segment;
   const pathAt = SEGMENT_FIXED_BYTES + Buffer.byteLength(job);
   const versionAt = pathAt + Buffer.byteLength(path);
   const textEnd = versionAt + Buffer.byteLength(version);
   const blocksAt = alignUp(textEnd, 4);
-  const bytes = newRecord(
-    KIND_SEGMENT,
-    blocksAt + segment.blockCrc32c.length * 4,
-    pathAt - SEGMENT_FIXED_BYTES,
-  );
+  const timeAt = blocksAt + segment.blockCrc32c.length * 4;
+  const bytes = newRecord(KIND_SEGMENT, timeAt + (timeS && 4), pathAt - SEGMENT_FIXED_BYTES);
   const view = viewOf(bytes);
   for (let word = 0; word < 4; word++) view.setUint32(16 + word * 4, segment.hash[word] ?? 0, true);
   view.setBigUint64(32, segment.digest, true);
@@ -164,6 +165,7 @@ export function encodeSegmentRecord(
   segment.blockCrc32c.forEach((crc, block) => {
     view.setUint32(blocksAt + block * 4, crc, true);
   });
+  if (timeS !== 0) view.setUint32(timeAt, timeS, true);
   return sealRecord(bytes, seal);
 }
 
@@ -240,6 +242,7 @@ function decodeSegment(
   const lengthBytes = view.getUint32(44, true);
   if (view.getUint32(52, true) !== Math.ceil(lengthBytes / CHECKSUM_BLOCK_BYTES)) return undefined;
   const job = jobOf(bytes, jobLength);
+  const timeAt = blocksAtOf(view) + 4 * view.getUint32(52, true);
   return {
     kind: 'segment',
     hash,
@@ -249,8 +252,14 @@ function decodeSegment(
     crc32c: view.getUint32(48, true),
     loadedBy: job === '' || job === LOADED_ELSEWHERE ? undefined : jobId(job),
     isLoaded: job !== '',
+    timeS: timeAt + 4 <= bytes.length ? view.getUint32(timeAt, true) : 0,
     bytes,
   };
+}
+
+function blocksAtOf(view: DataView): number {
+  const textBytes = view.getUint16(14, true) + view.getUint32(72, true) + view.getUint32(76, true);
+  return alignUp(SEGMENT_FIXED_BYTES + textBytes, 4);
 }
 
 function decodeLease(bytes: Uint8Array, view: DataView, jobLength: number): LeaseRecord {
@@ -278,7 +287,7 @@ export function decodeBody(indexRecord: SegmentRecord): SegmentBody {
   const pathAt = SEGMENT_FIXED_BYTES + view.getUint16(14, true);
   const pathLength = view.getUint32(72, true);
   const versionLength = view.getUint32(76, true);
-  const blocksAt = alignUp(pathAt + pathLength + versionLength, 4);
+  const blocksAt = blocksAtOf(view);
   const blockCrc32c = new Uint32Array(view.getUint32(52, true));
   for (let block = 0; block < blockCrc32c.length; block++) {
     blockCrc32c[block] = view.getUint32(blocksAt + block * 4, true);

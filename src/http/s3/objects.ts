@@ -2,7 +2,7 @@
  * GetObject and HeadObject with conditions, ranges and parts. Conditions are checked in the order of
  * RFC 9110.
  */
-import { asAtStore, storeVersionOf } from '../../base/model/timed-version.ts';
+import { asAtStore, storeTagsOf, storeVersionOf } from '../../base/model/timed-version.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { resolveRange, type ByteRange, type RangeSpec } from '../../base/http/byte-range.ts';
 import {
@@ -114,8 +114,10 @@ export function verdictOf(
   headers: HeaderMap,
   prefix = '',
 ): ReturnType<typeof checkPreconditions> {
+  const match = headers.get(`${prefix}if-match`);
   return checkPreconditions(asAtStore(record), {
-    ifMatch: withQuotes(headers.get(`${prefix}if-match`)),
+    // The source of a copy is the store's object.
+    ifMatch: withQuotes(prefix === '' ? match : storeTagsOf(match)),
     ifNoneMatch: withQuotes(headers.get(`${prefix}if-none-match`)),
     ifUnmodifiedSince: headers.get(`${prefix}if-unmodified-since`),
     ifModifiedSince: headers.get(`${prefix}if-modified-since`),

@@ -12,6 +12,7 @@ import { watchMembers } from '../../load/job/owner/job-watches.ts';
 import { countBeyondRing } from '../../load/job/owner/moves/held-items.ts';
 import { Mover } from '../../load/job/owner/moves/mover.ts';
 import {
+  checkCached,
   checkRewritten,
   type RewrittenFilesOptions,
 } from '../../load/job/owner/rewritten-files.ts';
@@ -74,6 +75,7 @@ export function openExecutor(
     onNarrowed: (records) => formerHomes.tell(records),
     onNew: (records) => news.note(records),
     recordAt: rewritten.recordAt,
+    checkCached: (work) => checkCached(rewritten, work),
     checkRewritten: (work, known) => checkRewritten(rewritten, work, known),
     logger,
     limits: settings.limits.owner,
@@ -165,6 +167,8 @@ function rewrittenFilesOf(
   const { sums } = cluster.bindCalls(COPY_CALLS);
   return {
     stores: local.stores,
+    cache: local.cache,
+    catalog: local.catalog,
     placement: () => cluster.ring.readPlacement(),
     recordAt: (peer, path) => cluster.calls.record.ask(peer, { path }),
     sumsAt: (peer, keys) =>
@@ -172,7 +176,8 @@ function rewrittenFilesOf(
     crc32c: nativeCrc32c,
     timeVersions: (file, fromMs) => {
       const path = mountOf(file, local.stores.mounts);
-      if (path === undefined || !reads.files.takesTimedVersion(file)) return undefined;
+      const { files } = reads;
+      if (path === undefined || !files.mayKeepVersion(file) || files.isLive(file)) return undefined;
       logger.warn('a store has kept an ETag for other bytes', { path: file });
       return cluster.proposer.commit({ kind: 'mount.time', path, fromMs });
     },

@@ -11,6 +11,8 @@
  * stops at the first request that gets no answer about the file. So outages, throttling and refused credentials
  * are met in one place, and a peer with few reads opens no further connections.
  */
+import { kindOf } from '../../stores/table.ts';
+import { isRewrite } from '../../base/model/timed-version.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ResponseHead } from '../../base/net/http-head.ts';
 import type { ShortTimers } from '../../base/short-timers.ts';
@@ -108,7 +110,12 @@ export class LiveFiles {
     if (asker && this.#heads.hasRoom) {
       const stat = () => waits.checking(path, this.#stat(path, asker, store));
       const object = await this.#stats.run(path, stat);
-      const found = object && confirmedBy(object, record);
+      const isSame =
+        object &&
+        !(
+          kindOf(path)?.mayKeepVersions && isRewrite(record.version, record.mtimeMs, object.mtimeMs)
+        );
+      const found = isSame && confirmedBy(object, record);
       if (found) return { found: Object.assign(found, LIVE), skipsCaches: false };
       main.unshare(path);
     }

@@ -160,8 +160,7 @@ function checkVersion(headers: Headers, range: RangeRequest): void {
   const ofTime = (): string => (time ? versionFrom(undefined, mtimeMsIn(headers)) : '');
   const found = isTimeVersion(version) ? ofTime() : bareEtag(etag ?? '');
   if (found === version) {
-    const isTimed = version !== range.version || range.beforeMs !== undefined;
-    if (!isTimed || hasTimeOf(range, mtimeMsIn(headers))) return;
+    if (hasTimeOf(range, mtimeMsIn(headers))) return;
     throw new RingloadError('ufs_changed', `${path} was written again under the ETag ${etag}`);
   }
   if (found === '' || found === `W/"${version}"`) {

@@ -42,7 +42,7 @@ export interface SegmentRequest {
 }
 
 export function formatSegmentRequest(request: SegmentRequest): string {
-  const { path, version, segmentSizeBytes, index } = request.key;
+  const { path, version, segmentSizeBytes, index, timeS } = request.key;
   const key = JSON.stringify([path, version, segmentSizeBytes, index]);
   const start = `${SEGMENT_PATH}?k=${Buffer.from(key).toString('base64url')}`;
   const parts = [start, `o=${String(request.offset)}`];
@@ -51,6 +51,7 @@ export function formatSegmentRequest(request: SegmentRequest): string {
     parts.push(
       `f=${String(request.fill.lengthBytes)}.${String(request.fill.fileSizeBytes)}${request.mayDecline ? '.1' : ''}`,
     );
+  if (timeS !== undefined) parts.push(`t=${String(timeS)}`);
   if (request.follows === true) parts.push('c=1');
   return parts.join('&');
 }
@@ -60,8 +61,9 @@ export function parseSegmentRequest(url: string): SegmentRequest {
   const query = new URLSearchParams(url.slice(url.indexOf('?') + 1));
   const length = query.get('l');
   const fill = query.get('f')?.split('.');
+  const [key, time] = [parseKey(query.get('k') ?? ''), query.get('t')];
   return {
-    key: parseKey(query.get('k') ?? ''),
+    key: time === null ? key : { ...key, timeS: parseCount(time) },
     offset: parseCount(query.get('o') ?? '0'),
     ...(query.get('c') === '1' && { follows: true }),
     ...(length !== null && { length: parseCount(length) }),

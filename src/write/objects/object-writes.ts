@@ -6,6 +6,7 @@
  * Small bodies are read into memory; larger ones are streamed to the under store. The store cannot
  * complete an object whose body differs from what the client declared: see `payload.ts`.
  */
+import { storeTagsOf } from '../../base/model/timed-version.ts';
 import { RingloadError, toRingloadError, toWireError, type WireError } from '../../base/errors.ts';
 import { forEachAtOnce } from '../../base/limits/work-limit.ts';
 import { MIB } from '../../base/units.ts';
@@ -163,7 +164,7 @@ export class ObjectWrites implements W.Writes {
     return this.#noticed([directory ?? path], 'delete', options, async () => {
       if (ifMatch === undefined || directory !== undefined) return writer.delete(path, signal);
       const isWanted = ({ version }: UfsObject): boolean =>
-        ['*', version, `"${version}"`].includes(ifMatch);
+        ['*', version, `"${version}"`].includes(storeTagsOf(ifMatch));
       const store = this.#options.stores.storeOf(path);
       if (await deleteIf(store, writer, path, isWanted, signal)) return { fields: [] };
       throw new RingloadError('ufs_changed', `The object has another ETag than ${ifMatch}.`, {

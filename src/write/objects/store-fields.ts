@@ -1,5 +1,6 @@
 /** The attributes and conditions of a write, as the writer of a store takes them. */
 import { invalidArgument } from '../../base/errors.ts';
+import { storeTagsOf } from '../../base/model/timed-version.ts';
 import type { WriteField } from '../../stores/store-writer.ts';
 import { refusal } from './refusals.ts';
 import type { Checksum, Conditions } from './writes.ts';
@@ -19,7 +20,8 @@ export function conditionFields({ ifMatch, ifNoneMatch }: Conditions): WriteFiel
   if (ifNoneMatch !== undefined && ifNoneMatch !== '*') {
     throw refusal('unsupported', 'If-None-Match of a write can only be *.');
   }
-  return [...optionalField('if-none-match', ifNoneMatch), ...optionalField('if-match', ifMatch)];
+  const tags = ifMatch && storeTagsOf(ifMatch);
+  return [...optionalField('if-none-match', ifNoneMatch), ...optionalField('if-match', tags)];
 }
 
 export function checksumField({ name, value }: Checksum): WriteField {

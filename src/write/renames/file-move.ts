@@ -8,6 +8,7 @@
  * It waits for neither store nor quorum, no other peer finishes it, and it goes on only while its client
  * waits. A copy that is late all the same replaces only the version that the target had at the beginning.
  */
+import { storeVersionOf } from '../../base/model/timed-version.ts';
 import { RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Rename } from '../../cluster/state/records/renames.ts';
 import { deleteVersion } from '../../stores/copy-object.ts';
@@ -24,7 +25,8 @@ export async function checkFile(
   rename: Rename,
   signal: AbortSignal,
 ): Promise<CheckedFile> {
-  const { source, version } = rename;
+  const { source } = rename;
+  const version = rename.version && storeVersionOf(rename.version);
   const described = await store.propertiesOf?.(source, signal);
   const { version: stored, sizeBytes } = described ?? (await store.stat(source, signal));
   if (stored === version) return { file: { path: source, version, sizeBytes }, described };

@@ -2,6 +2,7 @@
 import type { JobId } from '../../../src/base/ids.ts';
 import { paddedBytesOf } from '../../../src/cache/regions/layout.ts';
 import {
+  isOtherUpload,
   segmentName,
   type SegmentChecksums,
   type SegmentKey,
@@ -47,7 +48,8 @@ export class MemoryContents {
   }
 
   find(key: SegmentKey): HeldSegment | undefined {
-    return this.segments.get(segmentName(key));
+    const held = this.segments.get(segmentName(key));
+    return held?.isOnTrial && isOtherUpload(held.key.timeS, key.timeS) ? undefined : held;
   }
 
   isResident(held: HeldSegment): boolean {

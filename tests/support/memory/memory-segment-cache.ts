@@ -473,6 +473,7 @@ function describe(held: HeldSegment): ResidentSegment {
     key: held.key,
     lengthBytes: held.lengthBytes,
     crc32c: held.checksums.crc32c,
+    ...(held.key.timeS && { timeS: held.key.timeS }),
     ...(held.loadedBy === undefined ? {} : { loadedBy: held.loadedBy }),
   };
 }

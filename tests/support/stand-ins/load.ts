@@ -68,6 +68,7 @@ export function executorStandIns() {
     versionAtStore: nothing,
     attributesAt: nothing,
     attributesAtStore: nothing,
+    checkCached: () => undefined,
     checkRewritten: nothing,
   } satisfies Partial<ExecutorOptions>;
 }

@@ -39,6 +39,24 @@ export function segmentCacheSuite(
   const jobB = jobId('00000000-0000-4000-8000-00000000000b');
   const BLOCK = 64 * 1024;
 
+  check(
+    'a segment that was read through serves only its time, until it is loaded',
+    async (t, { cache }) => {
+      const at = (timeS: number): SegmentKey => ({ ...keyOf(0), timeS });
+      const bytes = bytesOf(0, 100);
+      const reservation = await cache.reserve(at(10), bytes.length, undefined, 'trial');
+      await cache.write(reservation.extent, 0, bytes);
+      await reservation.commit(checksumsOf(bytes));
+      t.deepEqual(
+        [at(10), keyOf(0), at(11), at(9)].map((key) => cache.lacks(key)),
+        [false, false, true, true],
+      );
+      t.false(cache.lease(at(11), jobA));
+      t.true(cache.lease(at(10), jobA));
+      t.like(await cache.lookup(at(11)), { timeS: 10 });
+    },
+  );
+
   check('a committed segment reads back, at every size around a block', async (t, { cache }) => {
     const sizes = [0, 1, 63, 64, 65, 4095, BLOCK - 1, BLOCK, BLOCK + 1, 2 * BLOCK, 200_001];
     for (const [index, size] of sizes.entries()) {

@@ -104,13 +104,13 @@ test('index: a million of random steps agree with a map', (t) => {
   t.is(listedCount, model.size);
 });
 
-test('index: a segment costs at most 64 bytes, at any size of the index', (t) => {
+test('index: a segment costs at most 68 bytes, at any size of the index', (t) => {
   const index = new SegmentIndex();
   for (let number = 1; number <= 400_000; number++) {
     insert(index, number);
     // Below it the first chunks dominate: they are half a megabyte.
     if (number >= 100_000 && number % 10_000 === 0) {
-      t.true(index.allocatedBytes / number <= 64, `${index.allocatedBytes / number} at ${number}`);
+      t.true(index.allocatedBytes / number <= 68, `${index.allocatedBytes / number} at ${number}`);
     }
   }
 });

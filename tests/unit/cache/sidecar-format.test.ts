@@ -29,6 +29,7 @@ const segment = {
   crc32c: 0xffff_ffff,
   blockCrc32c: Uint32Array.of(1, 0xffff_fffe),
   loadedBy: jobId('some-job'),
+  timeS: 1_800_000_000,
 };
 
 test('sidecar: records come back as they were', (t) => {
@@ -49,6 +50,14 @@ test('sidecar: records come back as they were', (t) => {
     job: 'j',
     indexOffsets: Uint32Array.of(64, 2 ** 31),
   });
+});
+
+test('sidecar: a record without a time has none, however it is padded', (t) => {
+  for (let length = 1; length <= 8; length++) {
+    const key = { ...segment.key, version: 'v'.repeat(length) };
+    const bytes = encodeSegmentRecord({ ...segment, key, timeS: undefined }, seal);
+    t.like(decodeRecord(bytes, seal), { timeS: 0 });
+  }
 });
 
 test('sidecar: every flipped bit of a record or header is noticed', (t) => {

@@ -207,3 +207,64 @@ test('rewritten files: the same bytes keep their ETag at the S3 port, and an ope
   const { body } = await fleet.settle('a read', reader.open(again, { offset: 0, length: 3001 }));
   t.is(String(Buffer.concat(await fleet.settle('its bytes', Array.fromAsync(body)))), textOf('0'));
 });
+
+for (const text of [textOf('1'), `b${textOf('0')}`])
+  for (const isLoaded of [false, true])
+    test(`rewritten files: after a read, ${isLoaded ? 'a load' : 'the next one'} brings ${text.length} other bytes`, async (t) => {
+      const story = await Story.open(t);
+      upload(story, 10_000, textOf('0'));
+      t.is(await textAt(story), textOf('0'));
+      upload(story, 11_000, text);
+      await story.fleet.pass(2000);
+      if (isLoaded) await story.load({ snapshot: true });
+      for (const peer of story.fleet.running) t.is(await textAt(story, FILE, peer), text);
+    });
+
+test('rewritten files: a load takes the bytes that a read has brought, if the time is the same', async (t) => {
+  const story = await Story.open(t);
+  upload(story, 10_000, textOf('0'));
+  await textAt(story);
+  await story.load({ segmentSizeBytes: story.fleet.config.load.segmentSizeBytes });
+  t.is(story.ufs.gets.filter(({ range }) => range.path === FILE).length, 1);
+});
+
+async function publish(story: Story): Promise<string> {
+  await story.load({ ...SEGMENTS, snapshot: true, keepSnapshots: 3 });
+  const found = story.second.services!.reader.find(MARKER);
+  return `${ROOT}/.snapshot/${(await story.fleet.settle('a HEAD', found)).snapshot}/labels`;
+}
+
+for (const [first, second] of [
+  [textOf('0'), textOf('1')],
+  [textOf('0'), textOf('00')],
+  ['label=0', 'label=10'],
+] as const)
+  for (const wasDeleted of [false, true])
+    test(`rewritten files: ${first.length} bytes stay in their snapshot, and the next one has ${second.length} others${wasDeleted ? ', after a deletion' : ''}`, async (t) => {
+      const story = await Story.open(t);
+      upload(story, 10_000, first);
+      const old = await publish(story);
+      if (wasDeleted) {
+        story.ufs.delete(FILE);
+        await publish(story);
+      }
+      upload(story, 20_000, second);
+      await publish(story);
+      t.deepEqual([await textAt(story, old), await textAt(story)], [first, second]);
+    });
+
+for (const [etag, isTrusted] of [
+  [ETAG, true],
+  [`${'0'.repeat(32)}-1`, false],
+] as const)
+  test(`rewritten files: a snapshot ${isTrusted ? 'takes' : 'refuses'} a lost segment with a later time under ${etag}`, async (t) => {
+    const story = await Story.open(t);
+    upload(story, 10_000);
+    story.ufs.put(FILE, Buffer.from('label=0'), 10_000, etag);
+    const path = await publish(story);
+    story.ufs.put(FILE, Buffer.from(isTrusted ? 'label=0' : 'label=1'), 20_000, etag);
+    const key = { path: FILE, version: etag, segmentSizeBytes: 1024, index: 0 };
+    for (const { cache } of story.fleet.running) await cache.drop(key);
+    if (isTrusted) t.is(await textAt(story, path), 'label=0');
+    else await t.throwsAsync(textAt(story, path), { message: /labels/ });
+  });

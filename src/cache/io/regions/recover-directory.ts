@@ -285,8 +285,19 @@ function newSegmentOf(
   indexRecord: SegmentRecord,
   indexOffset: number,
 ): NewSegment | undefined {
-  const { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes } = indexRecord;
+  const { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes, timeS } = indexRecord;
   const isInside = offset + paddedBytesOf(lengthBytes) <= sizeBytes;
   if (!isInside || offset % SMALL_ALIGNMENT_BYTES !== 0) return undefined;
-  return { hash, digest, crc32c, loadedBy, isLoaded, offset, lengthBytes, slot, indexOffset };
+  return {
+    hash,
+    digest,
+    crc32c,
+    loadedBy,
+    isLoaded,
+    offset,
+    lengthBytes,
+    timeS,
+    slot,
+    indexOffset,
+  };
 }

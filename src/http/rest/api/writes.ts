@@ -1,4 +1,5 @@
 /** Routes that write objects. Each is one operation of `src/write/objects`. */
+import { storeTagsOf } from '../../../base/model/timed-version.ts';
 import * as z from 'zod';
 import { type Principal, requireUse } from '../../../read/rights/principal.ts';
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
@@ -364,7 +365,8 @@ function likeOf(ctx: HttpContext): string | undefined {
 
 function requireMatch(source: UfsObject, match = ''): void {
   const others = { ifNoneMatch: '', ifUnmodifiedSince: '', ifModifiedSince: '' };
-  if (checkPreconditions(source, { ...others, ifMatch: withQuotes(match) }) === 'go-on') return;
+  const ifMatch = withQuotes(storeTagsOf(match));
+  if (checkPreconditions(source, { ...others, ifMatch }) === 'go-on') return;
   throw new RingloadError('ufs_changed', `the source has another ETag than ${match.slice(0, 200)}`);
 }
 

@@ -1,7 +1,8 @@
 /**
  * Some gateways keep an ETag when the bytes change, and report only another time. Cached segments are named by the
  * version, so a load would take the old ones for the new. Therefore the record of a cached file gets another time
- * only after its cached segments were compared with the store's bytes.
+ * only after its cached segments were compared with the store's bytes. So is a segment without a record, if it was
+ * stored for another time.
  *
  * Other bytes need another version, because snapshots and open files may need the old ones. So the cluster learns
  * that the store keeps ETags (`stores/timed-versions.ts`), and the leader looks the file up again. Where versions
@@ -17,13 +18,17 @@ import { isOtherTime } from '../../../base/model/file-time.ts';
 import type { ReadPlacement } from '../../../base/model/placement.ts';
 import { storeVersionOf } from '../../../base/model/timed-version.ts';
 import { asAbortSignal } from '../../../base/stop-signal.ts';
-import { isCorrupt, type FileRecord } from '../../../cache/file-catalog.ts';
+import { isCorrupt, type FileCatalog, type FileRecord } from '../../../cache/file-catalog.ts';
 import {
+  isOtherUpload,
+  segmentKeyOf,
   segmentKeysOf,
   segmentLengthOf,
   type Crc32c,
+  type SegmentCache,
   type SegmentKey,
 } from '../../../cache/segment-cache.ts';
+import { kindOf } from '../../../stores/table.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
 import { sumOfRange } from '../../../versions/loads/store-sums.ts';
 import type { OldVersionsOptions } from './old-versions.ts';
@@ -34,6 +39,8 @@ const READS_AT_ONCE = 8;
 
 export interface RewrittenFilesOptions extends Pick<OldVersionsOptions, 'recordAt'> {
   readonly stores: Pick<UnderStores, 'storeOf'>;
+  readonly cache: Pick<SegmentCache, 'lacks' | 'lookup'>;
+  readonly catalog: Pick<FileCatalog, 'get'>;
   readonly placement: () => ReadPlacement;
   /** The CRC32C of each segment at a peer; null for one that it lacks. */
   readonly sumsAt: (
@@ -57,25 +64,21 @@ export async function checkRewritten(
   work: Work,
   known: FileRecord,
 ): Promise<void> {
-  const { record, meter } = work;
-  const { path, version, sizeBytes, segmentSizeBytes } = record;
+  const { record } = work;
+  const { sizeBytes, segmentSizeBytes } = record;
   if (known.sizeBytes !== sizeBytes) await giveNewVersion(options, record);
   if (await isCheckedAtSource(options, work)) return;
   const ended = new AbortController();
   const signal = AbortSignal.any([asAbortSignal(work.signal), ended.signal]);
-  const store = options.stores.storeOf(path);
   // A load takes no segment of another length.
   const before = { sizeBytes: known.sizeBytes, segmentSizeBytes };
-  const keys = [...segmentKeysOf(record)].filter(
+  const keys = [...segmentKeysOf({ ...record, mtimeMs: 0 })].filter(
     ({ index }) => segmentLengthOf(before, index) === segmentLengthOf(record, index),
   );
   while (keys.length > 0) {
     const cached = await cachedSums(options, known, keys.splice(0, KEY_MAX_COUNT));
     await forEachAtOnce([...cached], READS_AT_ONCE, async ([{ index }, sums]) => {
-      const [offset, length] = [index * segmentSizeBytes, segmentLengthOf(record, index)];
-      const range = { path, version, sizeBytes, offset, length };
-      const sum = await sumOfRange(store, range, options.crc32c, signal);
-      meter?.('ufs', length);
+      const sum = await sumAtStore(options, work, index, signal);
       if (sums.every((each) => each === sum)) return;
       await giveNewVersion(options, record);
       throw otherBytesError(record);
@@ -84,6 +87,44 @@ export async function checkRewritten(
       throw thrown;
     });
   }
+}
+
+/**
+ * Before a task takes or replaces a cached segment of its name, which a read or a snapshot may have brought for
+ * another upload of the file. Undefined: there is none.
+ * @throws as `checkRewritten` does
+ */
+export function checkCached(options: RewrittenFilesOptions, work: Work): Promise<void> | undefined {
+  const { cache, catalog } = options;
+  const { record, task } = work;
+  if (work.importer || !kindOf(record.path)?.mayKeepVersions) return undefined;
+  const key = segmentKeyOf({ ...record, mtimeMs: 0 }, task.index);
+  if (cache.lacks(key)) return undefined;
+  return cache.lookup(key).then(async (cached) => {
+    if (!cached) return;
+    if (cached.lengthBytes !== task.length) return giveNewVersion(options, record);
+    if (!isOtherUpload(cached.timeS, work.key.timeS)) return;
+    const isReadThrough = !(await cache.lookup(work.key));
+    if (isReadThrough) {
+      const sum = await sumAtStore(options, work, task.index, asAbortSignal(work.signal));
+      if (sum !== cached.crc32c) await giveNewVersion(options, record);
+    } else if (task.record && (await catalog.get(record.path))?.version !== record.version)
+      await checkRewritten(options, work, record);
+  });
+}
+
+async function sumAtStore(
+  { stores, crc32c }: RewrittenFilesOptions,
+  { record, meter }: Work,
+  index: number,
+  signal: AbortSignal,
+): Promise<number> {
+  const { path, version, sizeBytes, segmentSizeBytes } = record;
+  const [offset, length] = [index * segmentSizeBytes, segmentLengthOf(record, index)];
+  const range = { path, version, sizeBytes, offset, length };
+  const sum = await sumOfRange(stores.storeOf(path), range, crc32c, signal);
+  meter?.('ufs', length);
+  return sum;
 }
 
 /** Returns only if the file cannot get one. @throws ufs_changed */

@@ -37,6 +37,8 @@ export interface PerformerOptions extends TaskRecordsOptions, Pick<WorkOptions, 
   /** Computes a checksum of the bytes, in hex digits. */
   readonly sumOf: (algorithm: CombinableSum, chunks: AsyncIterable<Uint8Array>) => Promise<string>;
   readonly scan: ScanSegment;
+  /** As `rewritten-files.ts` has it. */
+  readonly checkCached: (work: Work) => Promise<void> | undefined;
   /**
    * Resolves when this peer has deleted what frees up to `afterFree` cover at the path. Undefined:
    * it has.
@@ -94,8 +96,10 @@ export class TaskPerformer {
     const freed = this.#options.whenFreed(record.path, afterFree, signal);
     const isDoubted = task.record && lacksValidator(record.version);
     const ready = isDoubted ? this.records.checkReplaced(record, freed) : freed;
-    if (!hasSegment(work) || (isRefetched !== true && work.reload !== true)) return ready;
-    const { cache } = this.#options;
+    if (!hasSegment(work)) return ready;
+    const { cache, checkCached } = this.#options;
+    if (isRefetched !== true && work.reload !== true)
+      return ready ? ready.then(() => checkCached(work)) : checkCached(work);
     return Promise.resolve(ready).then(async () => {
       if (isRefetched === true) await cache.drop(key);
       else work.earlierCrc32c = (await cache.lookup(key))?.crc32c;

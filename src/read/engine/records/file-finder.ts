@@ -11,7 +11,7 @@ import { withTimeout, type Clock } from '../../../base/clock.ts';
 import { RingloadError, toRingloadError } from '../../../base/errors.ts';
 import type { PeerId } from '../../../base/ids.ts';
 import type { ObjectAttributes } from '../../../base/model/object-attributes.ts';
-import { withTimedVersion } from '../../../base/model/timed-version.ts';
+import { isRewrite, withTimedVersion } from '../../../base/model/timed-version.ts';
 import type { Freshness } from '../../../base/model/path-rule.ts';
 import { type FileRecord, type ScanRequest } from '../../../cache/file-catalog.ts';
 import type { SharedRecords } from '../../../cache/index/shared-records.ts';
@@ -136,8 +136,13 @@ export abstract class FileFinder {
     );
     const lastChange = (): number => options.loaded().changes.last;
     this.#test = new RecordTest({ ...options, states, lastChange }, this.#heads);
-    this.store = new StoreLookups(this.#heads, options.segmentSizeBytes, (path) =>
-      this.takesTimedVersion(path),
+    this.store = new StoreLookups(
+      this.#heads,
+      options.segmentSizeBytes,
+      ({ path, mtimeMs }, record) =>
+        // A written file has the time of a peer's clock, and its ETag goes into conditions.
+        this.mayKeepVersion(path) &&
+        (!this.isLive(path) || isRewrite(record.version, record.mtimeMs, mtimeMs)),
     );
     this.#records = new RecordSearch(
       options,
@@ -172,9 +177,9 @@ export abstract class FileFinder {
   }
 
   /** Whether the file may get a version that has its time (`base/model/timed-version.ts`). */
-  takesTimedVersion(path: string): boolean {
+  mayKeepVersion(path: string): boolean {
     const isKnown = this.#options.loaded().format >= TIMED_FORMAT;
-    return isKnown && kindOf(path)?.mayKeepVersions === true && !this.isLive(path);
+    return isKnown && kindOf(path)?.mayKeepVersions === true;
   }
 
   /**

@@ -25,16 +25,14 @@ export interface MarkedFile extends FoundFile {
   readonly mark?: Mark;
 }
 
+type TakesTimedVersion = (object: UfsObject, record: FileRecord) => boolean;
+
 export class StoreLookups {
   readonly #heads: HeadCache;
   readonly #segmentSizeBytes: number;
-  readonly #takesTimedVersion: (path: string) => boolean;
+  readonly #takesTimedVersion: TakesTimedVersion;
 
-  constructor(
-    heads: HeadCache,
-    segmentSizeBytes: number,
-    takesTimedVersion: (path: string) => boolean,
-  ) {
+  constructor(heads: HeadCache, segmentSizeBytes: number, takesTimedVersion: TakesTimedVersion) {
     this.#takesTimedVersion = takesTimedVersion;
     this.#heads = heads;
     this.#segmentSizeBytes = segmentSizeBytes;
@@ -53,7 +51,7 @@ export class StoreLookups {
   /** The same for an answer that the store has given. */
   confirmed(answer: UfsObject, record: FileRecord | undefined): FoundFile {
     const object =
-      record && this.#takesTimedVersion(answer.path) ? besideRecord(answer, record) : answer;
+      record && this.#takesTimedVersion(answer, record) ? besideRecord(answer, record) : answer;
     const found = record && confirmedBy(object, record);
     if (found) return found;
     checkValidatorKept(object.path, record?.version, object.version);

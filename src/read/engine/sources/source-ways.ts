@@ -374,7 +374,8 @@ export class SourceWays {
         const { path, version, sizeBytes, segmentSizeBytes } = slice.record;
         const start = slice.index * segmentSizeBytes + slice.offset + done;
         const length = slice.length - done;
-        const range = { path, version, sizeBytes, offset: start, length, mayBeReplaced: true };
+        const file = { path, version, sizeBytes, timeS: keyOf(slice).timeS };
+        const range = { ...file, offset: start, length, mayBeReplaced: true };
         const piece = await this.#options.openStoreRange(range, signal);
         return { ...(progress.hints.isAhead ? await received(piece) : piece), from: 'ufs' };
       },

@@ -30,6 +30,7 @@ export interface OwnRecord {
     readonly sizeBytes: number;
     readonly version: string;
     readonly segmentSizeBytes: number;
+    readonly mtimeMs: number;
   };
   /** For the peer that asks. */
   readonly text: string;
@@ -128,7 +129,7 @@ export class OwnSegments {
     const asked = parseFileRequest(target);
     const found = asked && findRecord(asked.path, asked.view);
     if (!found) return { refusalHeaders: [] };
-    const { sizeBytes, version, segmentSizeBytes } = found.record;
+    const { sizeBytes, version, segmentSizeBytes, mtimeMs } = found.record;
     const headers = [RECORD_HEADER, Buffer.from(found.text).toString('base64url')];
     const within = asked.range
       ? resolveRange(asked.range, sizeBytes)
@@ -141,7 +142,7 @@ export class OwnSegments {
     const isOneSegment = from + within.length <= segmentSizeBytes;
     // The asking thread waits for the whole response.
     if (!isOneSegment || within.length > REMOTE_MAX_BYTES) return refusal;
-    const key = segmentKeyOf({ path: asked.path, version, segmentSizeBytes }, index);
+    const key = segmentKeyOf({ path: asked.path, version, segmentSizeBytes, mtimeMs }, index);
     const held = openSegment(key);
     return (held && this.#rangeOf(key, held, { from, length: within.length, headers })) ?? refusal;
   }
