@@ -216,6 +216,7 @@ const PACKAGES = {
   commander: ['cli'],
   '@peculiar/x509': ['cli/run/own-cache/authority.ts'],
   'reflect-metadata': ['cli/run/own-cache/authority.ts'],
+  '@aws-sdk/credential-provider-process': ['cli/run/on-cluster/s3-settings.ts'],
   '@smithy/core': ['cli/run/on-cluster/s3-settings.ts'],
 };
 

@@ -2,7 +2,8 @@
  * ListObjects, versions 1 and 2. The keys come from the under store, in the order of their UTF-8 bytes.
  *
  * A continuation token is the last key or group of its page, with the id of its snapshot, in base64. So
- * every peer can continue a listing, even after all peers were restarted. The marker of version 1 is only a key.
+ * every peer can continue a listing, even after all peers were restarted. The marker of version 1 has the id behind
+ * the key.
  */
 import { asAtStore } from '../../base/model/timed-version.ts';
 import { toRingloadError } from '../../base/errors.ts';
@@ -24,6 +25,7 @@ import { xmlResponse, type S3Response } from './message.ts';
 import { S3Error } from './s3-error.ts';
 import { queryValue, type Target } from './target.ts';
 import { listingXml, type ListedObject, type Owner } from '../../contract/s3-xml.ts';
+import { cursorIn, splitCursor } from '../../base/model/snapshots/snapshot-cursor.ts';
 import { asSeenFrom } from '../../base/model/snapshots/snapshot-path.ts';
 
 /** The part of the keys that a page should contain. */
@@ -91,7 +93,9 @@ export async function listObjects(
     commonPrefixes: page.groups,
     isTruncated,
     ...(isTruncated &&
-      last !== undefined && { next: apiVersion === 2 ? tokenOf(page.next ?? last) : last }),
+      last !== undefined && {
+        next: apiVersion === 2 ? tokenOf(page.next ?? last) : markerOf(last, page.next),
+      }),
   });
   const response = xmlResponse(200, xml);
   const fields = CAVEAT_FIELDS.filter(([name]) => page.caveats[name]).map(([, field]) => field);
@@ -197,8 +201,9 @@ function startOf(
   apiVersion: 1 | 2,
 ): { readonly after: string; readonly echoed: readonly Field[] } {
   if (apiVersion === 1) {
-    const after = queryValue(target, 'marker') ?? '';
-    return { after, echoed: [['Marker', after]] };
+    const marker = queryValue(target, 'marker') ?? '';
+    const { after = '', continues } = splitCursor(marker, MARKER_MARK);
+    return { after: cursorIn(continues, after), echoed: [['Marker', marker]] };
   }
   const startAfter = queryValue(target, 'start-after');
   const token = queryValue(target, 'continuation-token');
@@ -211,6 +216,13 @@ function startOf(
 
 /** The first character of every continuation token. */
 const TOKEN_HEAD = '1';
+
+/** The lowest character that XML can have. */
+const MARKER_MARK = '\t';
+
+function markerOf(last: string, next: string | undefined): string {
+  return cursorIn(splitCursor(next).continues, last, MARKER_MARK);
+}
 
 function tokenOf(key: string): string {
   return TOKEN_HEAD + Buffer.from(key).toString('base64url');

@@ -93,17 +93,9 @@ test('job variables: credentials for another endpoint stay as they are', async (
     const { made, warnings } = await variablesOf(t, env);
     t.deepEqual([Object.keys(made), warnings], [['RINGLOAD_TOKEN'], []]);
   }
-  for (const { made, warnings } of [
-    await variablesOf(t, { ...KEY, AWS_ENDPOINT_URL: AWAY }),
-    await variablesOf(
-      t,
-      { AWS_ENDPOINT_URL: PEER },
-      { AWS_CONFIG_FILE: '[default]\ncredential_process = vault' },
-    ),
-  ]) {
-    t.deepEqual(Object.keys(made), ['RINGLOAD_TOKEN']);
-    t.regex(warnings.join(), /RINGLOAD_SNAPSHOT_PATH/);
-  }
+  const { made, warnings } = await variablesOf(t, { ...other, AWS_ENDPOINT_URL: AWAY });
+  t.deepEqual(Object.keys(made), ['RINGLOAD_TOKEN']);
+  t.regex(warnings.join(), /RINGLOAD_SNAPSHOT_PATH/);
 });
 
 test('job variables: a key pair of the environment or of a profile keeps its rights', async (t) => {
@@ -114,6 +106,14 @@ test('job variables: a key pair of the environment or of a profile keeps its rig
   for (const { made } of [
     await variablesOf(t, KEY),
     await variablesOf(t, { AWS_PROFILE: 'lab' }, files),
+    await variablesOf(t, { ...KEY, AWS_ENDPOINT_URL: AWAY }),
+    await variablesOf(
+      t,
+      { AWS_ENDPOINT_URL: PEER },
+      {
+        AWS_CONFIG_FILE: `[default]\ncredential_process = echo '{"Version":1,"AccessKeyId":"ANN","SecretAccessKey":"of-ann"}'`,
+      },
+    ),
   ])
     t.deepEqual(callerOf(KEYED, made), { ...ANN, snapshots: CHOSEN });
 
@@ -127,6 +127,8 @@ test('job variables: a key pair of the environment or of a profile keeps its rig
 });
 
 test("job variables: the hub's token is that of the environment, of a login, or of the URL", async (t) => {
+  const away = await variablesOf(t, { HF_ENDPOINT: AWAY, HF_TOKEN: 'rl_ann' });
+  t.is(splitJobToken(away.made['HF_TOKEN'])?.own, 'rl_ann');
   const ownIn = async (env: NodeJS.ProcessEnv) =>
     splitJobToken(
       (await variablesOf(t, { HF_ENDPOINT: PEER, ...env }, { HF_TOKEN_PATH: 'stored\n' })).made[

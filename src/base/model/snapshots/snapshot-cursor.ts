@@ -8,15 +8,18 @@ const MARK = '\u0001';
 const ID = /^\d{1,15}-[0-9a-f]{12}$/;
 
 /** @param snapshot the id; undefined: the page has ended outside snapshots */
-export function cursorIn(snapshot: string | undefined, after: string): string {
-  return snapshot === undefined ? after : after + MARK + snapshot;
+export function cursorIn(snapshot: string | undefined, after: string, mark = MARK): string {
+  return snapshot === undefined ? after : after + mark + snapshot;
 }
 
-export function splitCursor(cursor: string | undefined): {
+export function splitCursor(
+  cursor: string | undefined,
+  mark = MARK,
+): {
   readonly after?: string | undefined;
   readonly continues?: string;
 } {
-  const at = cursor?.lastIndexOf(MARK) ?? -1;
+  const at = cursor?.lastIndexOf(mark) ?? -1;
   const id = cursor?.slice(at + 1) ?? '';
   return at >= 0 && ID.test(id)
     ? { after: cursor?.slice(0, at), continues: id }

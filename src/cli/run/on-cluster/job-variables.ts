@@ -64,8 +64,14 @@ export function tokenFor({ snapshots }: Pick<JobSetting, 'snapshots'>, token: st
   return jobTokenOf({ own: outer?.own ?? token, snapshots: snapshots + (outer?.snapshots ?? '') });
 }
 
-async function isPeer({ cluster, warn }: JobSetting, what: string, url: string): Promise<boolean> {
-  const found = await cluster.isAt(url);
+/** @param hasOwnCredentials those of the cluster tell where nothing responds */
+async function isPeer(
+  { cluster, warn }: JobSetting,
+  what: string,
+  url: string,
+  hasOwnCredentials: () => Promise<boolean>,
+): Promise<boolean> {
+  const found = (await cluster.isAt(url)) ?? ((await hasOwnCredentials()) || undefined);
   if (found === undefined)
     warn(
       `${what} does not respond, so its credentials stay as they are. If it is a peer, ${USE_VERSIONED_PATH}`,
@@ -77,7 +83,8 @@ async function hubVariables(job: JobSetting): Promise<Variables> {
   const { env, warn } = job;
   // llama.cpp prefers the second name.
   const names = ['HF_ENDPOINT', 'MODEL_ENDPOINT'].filter((name) => env[name]);
-  const found = await Promise.all(names.map((name) => isPeer(job, name, env[name] ?? '')));
+  const isOwn = async (): Promise<boolean> => /^(?:rl_|hf_job)/.test(await hubTokenIn(env));
+  const found = await Promise.all(names.map((name) => isPeer(job, name, env[name] ?? '', isOwn)));
   if (names.length === 0 || found.includes(false)) return {};
   const isSent = !/^(?:1|on|yes|true)$/i.test(env['HF_HUB_DISABLE_IMPLICIT_TOKEN'] ?? '');
   const token = tokenFor(job, isSent ? await hubTokenIn(env) : '');
@@ -108,20 +115,17 @@ async function hubTokenIn(env: NodeJS.ProcessEnv): Promise<string> {
 }
 
 async function s3Variables(job: JobSetting): Promise<Variables> {
-  const { endpoint, key, hasOtherSource } = await s3SettingsIn(job.env);
+  const { endpoint, key: written, askProcess } = await s3SettingsIn(job.env);
+  const isOwn = async (): Promise<boolean> =>
+    written !== undefined &&
+    (splitJobKey(written.id) !== undefined || (await job.cluster.hasKey(written.id)));
   // Without an endpoint here, a program that has a key pair of the cluster names the endpoint in its code.
   const isMeant =
     endpoint === undefined
-      ? key !== undefined &&
-        (splitJobKey(key.id) !== undefined || (await job.cluster.hasKey(key.id)))
-      : await isPeer(job, 'the endpoint of S3 clients', endpoint);
+      ? await isOwn()
+      : await isPeer(job, 'the endpoint of S3 clients', endpoint, isOwn);
   if (!isMeant) return {};
-  if (hasOtherSource) {
-    job.warn(
-      `S3 clients get their credentials from credential_process, so they read the current snapshots: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or ${USE_VERSIONED_PATH}`,
-    );
-    return {};
-  }
+  const key = written ?? (await askProcess());
   const snapshots = job.snapshots + (splitJobKey(key?.id ?? '')?.snapshots ?? '');
   const own = key && !key.id.startsWith(KEY_MARK) ? key : { id: '', secret: '' };
   const { id, secret } = jobKeyOf(own, snapshots);

@@ -91,17 +91,23 @@ const restPages =
   };
 
 const s3Pages =
-  (prefix: string, delimiter: string): Row =>
+  (prefix: string, delimiter: string, type = 2): Row =>
   async (reader) => {
-    const query = `delimiter=${delimiter}&list-type=2&max-keys=1&prefix=${encodeURIComponent(prefix)}`;
+    const query = `delimiter=${delimiter}&list-type=${type}&max-keys=1&prefix=${encodeURIComponent(prefix)}`;
     let xml = await (await reader.s3('GET', `/origin?${query}`)).text();
     await reader.place.meanwhile();
     for (
       let page = xml, token;
-      (token = /<NextContinuationToken>([^<]+)/.exec(page)?.[1]);
+      (token = /<Next(?:ContinuationToken|Marker)>([^<]+)/.exec(page)?.[1]);
       xml += page
-    )
-      page = await (await reader.s3('GET', `/origin?continuation-token=${token}&${query}`)).text();
+    ) {
+      const value = encodeURIComponent(token.replace('&#x9;', '\t'));
+      const parts = [
+        ...query.split('&'),
+        `${type === 2 ? 'continuation-token' : 'marker'}=${value}`,
+      ];
+      page = await (await reader.s3('GET', `/origin?${parts.sort().join('&')}`)).text();
+    }
     const names = xml
       .match(/(?<=<Key>|<CommonPrefixes><Prefix>)[^<]+/g)
       ?.map((key) => key.slice(KEYS.length + 1));
@@ -224,6 +230,8 @@ export const MANY_FILES: Readonly<Record<string, Row>> = {
     '/v1/files/children?path=s3://origin/own&recursive=true',
   ),
   ListObjectsV2: s3Pages(`${KEYS}/`, '%2F'),
+  ListObjects: s3Pages(`${KEYS}/`, '%2F', 1),
+  'ListObjects from above': s3Pages('own/', '', 1),
   'ListObjectsV2 from above': s3Pages('own/', ''),
   // It has more bytes than the peer reads ahead and the sockets hold.
   'POST /v1/files/batch': async (reader) => {
