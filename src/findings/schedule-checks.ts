@@ -16,7 +16,13 @@ export function checkSchedules(schedules: readonly ScheduleStatus[]): readonly C
   return [ok(SCHEDULE, 'no schedule is behind')];
 }
 
-function checkRuns({ spec: { path, when }, behind, failure }: ScheduleStatus): CheckResult[] {
+function checkRuns(schedule: ScheduleStatus): CheckResult[] {
+  const { id, spec, behind, failure, lostRights } = schedule;
+  const { path, when } = spec;
+  if (lostRights !== undefined) {
+    const remedy = `give the rights back, or let an admin set the schedule again or end it: ${shell`ringload job unschedule ${id}`}`;
+    return [wrong(SCHEDULE, `the schedule of ${path} does not run: ${lostRights}`, remedy)];
+  }
   const delay = `a run takes long${when === undefined ? '' : `, or waits for its marker ${when}`}`;
   const [reason, remedy] = failure
     ? [

@@ -2,6 +2,7 @@
  * Frees paths, checks what is cached of them and sets their rules, on any peer. Also does this peer's
  * part of the frees that other peers started.
  */
+import type { PinRecord } from '../cluster/state/records/pin-record.ts';
 import { cited, shell } from '../base/text/shell.ts';
 import {
   isProved,
@@ -174,6 +175,12 @@ export class CacheService {
   /** All rules that this peer knows, including the rules of the mounts. */
   rules(): readonly PathRule[] {
     return this.#options.rules.book.rules;
+  }
+
+  /** The pins at, above and below the path, as this peer knows them. */
+  pinsTouching(path: string): PinRecord[] {
+    const { pins } = this.#options.state.current;
+    return pins.filter((pin) => isAtOrBelow(pin.path, path) || isAtOrBelow(path, pin.path));
   }
 
   /** Null if the rule has no fields left. @throws path_not_mounted, conflict, no_leader */

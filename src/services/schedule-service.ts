@@ -23,6 +23,7 @@ import { withScheduledCount } from '../cluster/state/snapshots/snapshot-settings
 import { catchUp, untilCaughtUp, type CatchUpOptions } from './catch-up.ts';
 import { rootsOf, type JobRecord } from '../cluster/state/records/job-record.ts';
 import { foundStagedBy, snapshotSetAt } from '../cluster/state/snapshots/snapshot-record.ts';
+import { lostRightsOf, withPresentRights, type ScheduleRightsOptions } from './schedule-rights.ts';
 import { NO_CLIENT } from '../write/once/attempt.ts';
 import type { CheckedListing } from '../load/job/leader/checked-listing.ts';
 import type { ScheduleRequest, ScheduleStatus } from '../contract/values.ts';
@@ -31,6 +32,7 @@ export interface ScheduleServiceOptions
   extends
     PreflightOptions,
     CatchUpOptions,
+    Omit<ScheduleRightsOptions, 'state'>,
     Omit<SchedulerOptions, 'prepare' | 'commit' | 'pack' | 'limitsOf'>,
     Pick<ClusterParts, 'proposer'> {
   readonly limits: SchedulerOptions['limits'];
@@ -50,7 +52,8 @@ export class ScheduleService {
       ...options,
       limitsOf: options.proposer.limitsOf,
       pack,
-      prepare: (schedule) => this.#prepare(schedule, 'checkRun'),
+      prepare: async (schedule) =>
+        this.#prepare(await withPresentRights(options, schedule), 'checkRun'),
       commit: (command) => options.proposer.commitAsLeader(command),
     });
     options.onChange(() => this.#scheduler.follow());
@@ -161,6 +164,7 @@ export class ScheduleService {
     const isInSnapshot = (path: string): boolean => !!snapshotSetAt(state(), path);
     const job = jobId && state().jobs.get(jobId);
     const stagedId = job && foundStagedBy(state(), job);
+    const lostRights = lostRightsOf(this.#options, spec);
     return {
       id,
       spec: spec as JobSpec,
@@ -171,6 +175,7 @@ export class ScheduleService {
       ...(schedule.isPaused && { paused: true, command: this.#commandOf(schedule) }),
       ...(warning !== undefined && { warning }),
       ...(warning !== undefined && rootsOf(spec).every(isInSnapshot) && { frozen: true }),
+      ...(lostRights !== undefined && { lostRights }),
       ...(jobId !== undefined && { jobId }),
       ...(stagedId !== undefined && { stagedId }),
       ...(lastRun && { lastRunAtMs: lastRun.endedAtMs }),

@@ -30,6 +30,7 @@ export const schedule = named('Schedule', {
   ),
   warning: optional(text, 'present if readers stay on a snapshot, whatever the runs load'),
   frozen: optional(flag, 'true if that is so for all its paths: readers get nothing of its runs'),
+  lostRights: optional(text, 'present if its user may no longer load this, so every run fails'),
   jobId: optional(jobId, 'the newest job; a run that finds no change needs none'),
   stagedId: optional(
     text,

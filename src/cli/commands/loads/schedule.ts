@@ -90,6 +90,7 @@ export function scheduleLines(
 
 function stateOf(schedule: ScheduleStatus, job: JobStatus | undefined): string {
   const { running, paused, frozen, behind, failure, lastSuccessAtMs } = schedule;
+  if (schedule.lostRights !== undefined) return 'FAILED';
   if (frozen) return 'FROZEN';
   if (job?.awaitedMarker !== undefined) return `WAITING for ${printable(job.awaitedMarker)}`;
   if (running) return 'RUNNING';

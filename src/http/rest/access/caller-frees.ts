@@ -5,13 +5,14 @@ import { requireLoad } from '../../../read/rights/principal.ts';
 import { isAtOrBelow } from '../../../stores/path.ts';
 import type { Attempt } from '../../../write/once/attempt.ts';
 import type { FreeRequest } from '../../../retention/cache-report.ts';
+import { requireMayEnd } from './makers.ts';
 import { ownerOf, requireAdmin, type Use } from './use.ts';
 import type { SnapshotStatus } from '../../../contract/values.ts';
 import type { HttpServices } from '../services.ts';
 
 /**
- * Begins a free in the name of the caller, and notes it. The role load may free what loads have pinned for
- * a time and its own snapshots, but not what an admin has pinned.
+ * Begins a free in the name of the caller, and notes it. The role load may free its own pins and
+ * snapshots, but not what an admin has pinned for ever.
  */
 export function freeAs<Result>(
   use: Use,
@@ -29,6 +30,13 @@ export function freeAs<Result>(
     requireOwner(use, below, 'free');
     if (adminPinsOf(cache.rules()).pinsAnyOf(path))
       requireAdmin(use, `free what an admin has pinned of ${path}`);
+    for (const pin of cache.pinsTouching(path))
+      requireMayEnd(
+        use,
+        snapshots,
+        { ...pin, path: isAtOrBelow(path, pin.path) ? pin.path : path },
+        'free the pin',
+      );
   }
   const owner = ownerOf(use);
   const result = begin({ path, evenPinned, ...(owner && { owner }) }, use.attempt);

@@ -23,6 +23,7 @@ import {
 } from '../../../load/job/report/job-status.ts';
 import type { JobSpec } from '../../../load/job/spec/spec.ts';
 import type { VerifyEvent } from '../../../repair/verify/verify-report.ts';
+import { requireMayEnd } from './makers.ts';
 import { requireAdmin, type Use } from './use.ts';
 import type { HttpServices } from '../services.ts';
 import type { RequestLimits } from '../request-limits.ts';
@@ -35,16 +36,18 @@ type Jobs = HttpServices['jobs'];
 export class CallerJobs {
   readonly #jobs: Jobs;
   readonly #usage: HttpServices['usage'];
+  readonly #snapshots: HttpServices['snapshots'];
   readonly #use: Use;
   readonly #limits: RequestLimits;
 
   constructor(
-    { jobs, usage }: Pick<HttpServices, 'jobs' | 'usage'>,
+    { jobs, usage, snapshots }: Pick<HttpServices, 'jobs' | 'usage' | 'snapshots'>,
     use: Use,
     limits: RequestLimits,
   ) {
     this.#jobs = jobs;
     this.#usage = usage;
+    this.#snapshots = snapshots;
     this.#use = use;
     this.#limits = limits;
   }
@@ -82,7 +85,9 @@ export class CallerJobs {
   }
 
   async stop(ref: JobRef): Promise<boolean> {
-    const own = await this.#own(ref);
+    const own = await this.#own(ref, ({ state, spec }) => {
+      if (isActive(state)) requireMayEnd(this.#use, this.#snapshots, spec, 'stop the load');
+    });
     const stopped =
       own !== undefined && (await this.#jobs.stop(own, this.#use.attempt, this.#use.caller.name));
     if (stopped) this.#use.note({ action: 'stop', subject: refText(ref) });
@@ -134,14 +139,16 @@ export class CallerJobs {
 
   /**
    * The job to change, by its id, so that the check and the request are about the same job.
+   * @param check of a caller that is no admin
    * @throws forbidden if the caller may only read its paths
    */
-  async #own(ref: JobRef): Promise<JobRef | undefined> {
+  async #own(ref: JobRef, check?: (status: JobStatus) => void): Promise<JobRef | undefined> {
     const { caller } = this.#use;
-    if (!asLoader(caller).paths) return ref;
+    if (!asLoader(caller).paths && (!check || caller.role === 'admin')) return ref;
     const status = await this.#find(ref);
     if (!status) return undefined;
     for (const path of rootsOf(status.spec)) requireLoad(caller, path);
+    check?.(status);
     return { id: status.id };
   }
 

@@ -3,10 +3,11 @@ import * as z from 'zod';
 import { RingloadError } from '../../../base/errors.ts';
 import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import { parseSchedule } from '../../../load/job/spec/parse-spec.ts';
+import { requireMayEnd } from '../access/makers.ts';
 import type { Use } from '../access/use.ts';
 import { boolean, json, route, type Route, type Call } from '../route.ts';
 import * as schemas from '../../../contract/schemas/setup.ts';
-import { rootsOf } from '../../../cluster/state/records/job-record.ts';
+import { isSameLoad, rootsOf } from '../../../cluster/state/records/job-record.ts';
 import { messageFor, requireLoad, textFor } from '../../../read/rights/principal.ts';
 import { indexLimitOf, sees, shownSpec, specFor } from '../access/caller-jobs.ts';
 import { scheduleRequest } from '../../../load/job/spec/spec-fields.ts';
@@ -27,6 +28,11 @@ export const SETUP_ROUTES = [
     output: { 202: json(schemas.scheduleAccepted, 'committed') },
     run: async ({ body: { spec, everyMs } }, call) => {
       const request = { spec: await specFor(call, spec), everyMs, ...indexLimitOf(call, spec) };
+      // The state refuses a publication by another than the directory's owner.
+      const { schedules } = await call.services.schedules.list();
+      const known = schedules.find((each) => isSameLoad(each.spec, request.spec));
+      if (known && !(known.spec.snapshot && spec.snapshot) && !call.attempt.isDecided)
+        requireMayEnd(call, call.services.snapshots, known.spec, 'change the schedule');
       const response = await call.services.schedules.set(request, call.attempt);
       const details = `every ${formatExactDuration(everyMs)}`;
       call.note({ action: 'schedule', subject: spec.path, details });
@@ -52,6 +58,7 @@ export const SETUP_ROUTES = [
       const { isDecided } = call.attempt;
       const schedule = isDecided ? undefined : schedules.find((each) => each.id === id);
       for (const path of schedule ? rootsOf(schedule.spec) : []) requireLoad(call.caller, path);
+      if (schedule) requireMayEnd(call, call.services.snapshots, schedule.spec, 'end the schedule');
       const isKnown = isDecided || schedule !== undefined;
       if (!isKnown && stale) {
         const message = 'no leader could be asked, and this peer does not know the schedule';
@@ -100,10 +107,14 @@ async function schedulesOf(call: Call) {
   return { schedules: own.map((each) => shown(call, each)) as readonly ScheduleStatus[], stale };
 }
 
-function shown({ caller }: Use, { failure, warning, ...schedule }: ScheduleStatus): ScheduleStatus {
+function shown(
+  { caller }: Use,
+  { failure, warning, lostRights, ...schedule }: ScheduleStatus,
+): ScheduleStatus {
   return {
     ...schedule,
     ...(warning !== undefined && { warning: textFor(caller, warning) }),
+    ...(lostRights !== undefined && { lostRights: textFor(caller, lostRights) }),
     spec: shownSpec(schedule.spec),
     ...(failure && { failure: messageFor(caller, failure) }),
   };

@@ -1,4 +1,5 @@
 /** Opens the services that start loads, plan them and repeat them. */
+import { linkResolver } from '../../../read/rights/link-rights.ts';
 import { jobId } from '../../../base/ids.ts';
 import type { CacheService } from '../../../services/cache-service.ts';
 import { FirstMembers } from '../../../services/first-members.ts';
@@ -160,6 +161,8 @@ export function openLoadServices(context: Context): LoadServices {
     failureListOf: (job) => disks.failureListOf(job),
   });
   const schedules = new ScheduleService({
+    principals: () => wiring.access.list?.principals,
+    resolveLinks: linkResolver(stores, clock),
     ranges: repair.ranges,
     splits: jobs.splits,
     keeper: context.reads.checks.keeper,

@@ -234,3 +234,19 @@ export const ROUTES: Readonly<Record<Need, readonly string[]>> = {
     'GET /v1/bench/use',
   ],
 };
+
+/** All but the admin have the role `load`. `owner` publishes the directories. */
+export const COLLEAGUES = ['colleague', 'owner', 'maker', 'admin'] as const;
+
+/** Who may end what somebody has made. That is `maker`, unless the row says otherwise. */
+export const ENDERS = {
+  'stop a load': ['maker', 'admin'],
+  "stop a load by Alluxio's route": ['maker', 'admin'],
+  "stop an admin's publication": ['owner', 'admin'],
+  'end a schedule': ['maker', 'admin'],
+  'end a schedule in a published directory': ['owner', 'maker', 'admin'],
+  'change a schedule': ['maker', 'admin'],
+  'free a pin': ['maker', 'admin'],
+  'free above a pin': ['maker', 'admin'],
+  'free inside a pin': ['maker', 'admin'],
+} as const;

@@ -24,6 +24,10 @@ export class FakeCache {
   freeReport: Partial<FreeReport> = {};
   #state: ClusterState = EMPTY_STATE;
 
+  pinsTouching(): [] {
+    return [];
+  }
+
   free(request: FreeRequest): AsyncIterable<FreeEvent> {
     if (request.path.startsWith('s3://other'))
       throw new RingloadError('path_not_mounted', `${request.path} lies outside every store`);
