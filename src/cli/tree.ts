@@ -83,6 +83,34 @@ const cluster: CommandSpec = {
         (await import('./commands/cluster/cluster.ts')).runClusterRemove(context, input),
     },
     {
+      name: 'plan-restart',
+      summary: 'say that a member will restart and be back soon, so that nothing is copied for it',
+      examples: [
+        { line: 'cluster plan-restart', does: 'before a restart of all members, one at a time' },
+        {
+          line: 'cluster plan-restart node2:19999 --within 2h',
+          does: 'before a repair of its host',
+        },
+      ],
+      arguments: [
+        { name: '[peer]', description: 'address or id of a member; default: each member' },
+      ],
+      options: [
+        {
+          flags: '--within <time>',
+          description:
+            'when it is back at the latest, up to 4h; each return gives the other members this time anew (default: 15m)',
+        },
+        { flags: '--cancel', description: 'end the plan' },
+        {
+          flags: '--if-possible',
+          description: 'exit with 0 if the cluster refuses, or cannot be asked',
+        },
+      ],
+      run: async (context, input) =>
+        (await import('./commands/cluster/plan-restart.ts')).runPlanRestart(context, input),
+    },
+    {
       name: 'drain',
       summary: 'remove the members at these addresses, and wait until they have left',
       examples: [

@@ -252,6 +252,11 @@ export class RingloadClient implements AsyncDisposable {
     await send(this.#caller, call('POST /v1/cluster/transfer', cluster.transferred, {}, { to }));
   }
 
+  /** @param plan without a member, of each one. `within: '0s'` ends it */
+  async planRestart(plan: { readonly member?: PeerId; readonly within: string }): Promise<void> {
+    await this.#value(call('POST /v1/cluster/restart', cluster.restartPlanned, {}, plan));
+  }
+
   async removeMember(id: PeerId, options: { readonly force: boolean }): Promise<void> {
     const force = options.force ? 'true' : undefined;
     await this.#value(call('DELETE /v1/cluster/members/:id', cluster.removed, { id, force }));

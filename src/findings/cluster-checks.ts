@@ -147,7 +147,15 @@ function checkMembers(view: ClusterView): readonly CheckResult[] {
     if (state === 'draining') results.push(checkLeaving(member, view));
     if (state === 'up' || state === 'draining') continue;
     const isAway = !stale && reachable !== true;
-    if (isAway && isReplaced(member, members)) {
+    if (isAway && member.restartUntilMs !== undefined)
+      results.push(
+        note(
+          CLUSTER,
+          `peer ${address} is away for a planned restart`,
+          'keep the others running until it is back',
+        ),
+      );
+    else if (isAway && isReplaced(member, members)) {
       const text = `peer ${address} has joined with a new data directory, and its former member is still listed`;
       const remedy = 'wait: the cluster removes that member after liveness.downAfterMs';
       results.push(note(CLUSTER, text, remedy));

@@ -13,7 +13,13 @@ import type { PlacementKind } from '../base/model/placement.ts';
 import type { SnapshotRisk } from '../base/model/snapshots/snapshot-risk.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { nextSnapshotOf } from '../cluster/state/snapshots/next-snapshot.ts';
-import { isPresent, isSlow, presentIds, type Member } from '../cluster/state/records/member.ts';
+import {
+  isOnRing,
+  isPresent,
+  isSlow,
+  presentIds,
+  type Member,
+} from '../cluster/state/records/member.ts';
 import type {
   ClusterView,
   MemberView,
@@ -28,6 +34,8 @@ import { COMMIT_DEADLINE_MS } from '../cluster/membership/consensus/proposer.ts'
 import { changePlacement, expectedMoves } from './placement-change.ts';
 import type { ShortTimers } from '../base/short-timers.ts';
 import type { GuestRoll } from '../cluster/membership/guests/guest-roll.ts';
+import type { CopyCountParts } from '../repair/snapshots/copy-counts.ts';
+import { checkRestarts } from './restart-plan.ts';
 import { NO_CLIENT } from '../write/once/attempt.ts';
 import { failedLoadsOf } from '../findings/failed-jobs.ts';
 
@@ -42,6 +50,7 @@ export interface ClusterServiceOptions extends Pick<
   readonly catalog: FileCatalog;
   readonly clock: Clock;
   readonly timers: ShortTimers;
+  readonly counting: CopyCountParts;
 }
 
 const FAILED_MAX_COUNT = 8;
@@ -185,6 +194,17 @@ export class ClusterService {
     await attempt.commit(proposer, { kind: 'member.drain', id, atMs: clock.wallMs() });
   }
 
+  /** @param id absent: each member of the ring @param withinMs 0 ends the plan @throws conflict, no_leader */
+  async planRestart(id: PeerId | undefined, withinMs: number, attempt = NO_CLIENT): Promise<void> {
+    const { proposer, state, clock, counting } = this.#options;
+    await this.#isCurrent();
+    if (attempt.isDecided) return;
+    const members = id ? [this.#memberOf(id)] : [...state().members.values()].filter(isOnRing);
+    const ids = members.map((member) => member.id);
+    if (withinMs > 0) await checkRestarts(counting, state(), ids);
+    await attempt.commit(proposer, { kind: 'member.plan', ids, withinMs, atMs: clock.wallMs() });
+  }
+
   /** Changes how owners are chosen, and tells what will move. @throws conflict, no_leader */
   async place(
     placement: PlacementKind,
@@ -241,6 +261,7 @@ export class ClusterService {
       self: member.id === self,
       reachable: member.id === self || network.linkTo(member.id)?.reachable === true,
       ...(isSlow(member) && { slow: true }),
+      ...(member.restart && { restartUntilMs: member.restart.untilMs }),
     };
   }
 }

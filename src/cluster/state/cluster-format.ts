@@ -67,6 +67,9 @@ const STAGES_FORMAT = 13;
 /** The first format in which members announce the directory of their own models. */
 export const OWN_MODELS_FORMAT = 13;
 
+/** The first format with planned restarts. */
+const RESTARTS_FORMAT = 13;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
@@ -89,6 +92,7 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 
 /** The kinds of commands that the previous release does not know. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
+  'member.plan': RESTARTS_FORMAT,
   'mount.time': TIMED_FORMAT,
   'snapshot.promote': STAGES_FORMAT,
 };

@@ -66,6 +66,13 @@ type Change =
       readonly generation: number;
       readonly slow?: Slowness;
     }
+  /** See `planned-restarts.ts`. 0 ends their plans. */
+  | {
+      readonly kind: 'member.plan';
+      readonly ids: readonly PeerId[];
+      readonly withinMs: number;
+      readonly atMs: number;
+    }
   | { readonly kind: 'member.drain'; readonly id: PeerId; readonly atMs: number }
   | { readonly kind: 'member.remove'; readonly id: PeerId; readonly atMs: number }
   /** Takes a dead member out of the state, unless it is back. It is admitted again when it asks. */

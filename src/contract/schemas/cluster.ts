@@ -50,6 +50,7 @@ const member = object({
   self: flag,
   reachable: optional(flag, 'whether the peer that answers has a link to it'),
   slow: optional(flag, 'it hardly gets the CPU, so clients should ask other members'),
+  restartUntilMs: optional(count, 'a restart is planned, and nothing is copied for it until then'),
   version: optional(text),
   startedAtMs: optional(count),
   capacityBytes: optional(count, 'bytes that its cache may use'),
@@ -205,6 +206,8 @@ export const caller = named('Caller', {
     object({ maxKept: optional(count), maxJobs: optional(count), maxSchedules: optional(count) }),
   ),
 });
+
+export const restartPlanned = named('RestartPlanned', { withinMs: count });
 
 export const transferred = named('Transferred', { to: peerId });
 export const removed = named('Removed', { removed: peerId });

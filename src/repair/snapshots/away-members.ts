@@ -6,7 +6,7 @@
  */
 import { type Clock, type Timer, repeat } from '../../base/clock.ts';
 import type { PeerId } from '../../base/ids.ts';
-import { isOnRing, isPresent } from '../../cluster/state/records/member.ts';
+import { isOnRing, isPresent, type Member } from '../../cluster/state/records/member.ts';
 import type { ReplicatedState } from '../../cluster/membership/consensus/replicated-state.ts';
 import type { PeerNetwork } from '../../cluster/peer-network.ts';
 import { SnapshotSets } from '../../cluster/state/snapshots/snapshot-sets.ts';
@@ -15,6 +15,7 @@ export interface AwayMembersOptions {
   readonly self: PeerId;
   readonly state: ReplicatedState;
   readonly network: PeerNetwork;
+  readonly stopping: { isStopping(peer: PeerId): boolean };
   /** Start generation of this process. */
   readonly generation: number;
   readonly suspectAfterMs: number;
@@ -36,6 +37,7 @@ export class AwayMembers {
   #timer: Timer | undefined;
   /** For how many ticks in a row each member was not reached. A stall of this peer is one tick. */
   #silentCounts = new Map<PeerId, number>();
+  #generations = new Map<PeerId, number>();
   #sets = SnapshotSets.of();
   /** Grows when a directory shows another snapshot. */
   #switchCount = 0;
@@ -74,6 +76,18 @@ export class AwayMembers {
     return (this.#silentCounts.get(peer) ?? 0) * TICK_MS > downAfterMs;
   }
 
+  /** Whether a member is gone by its plan, and no other one is away. So a plan also ends without a leader. */
+  isRestartPlanned(): boolean {
+    const { self, state, network, stopping } = this.#options;
+    const hasBegun = (id: PeerId): boolean =>
+      (id !== self && !network.linkTo(id)?.reachable) || stopping.isStopping(id);
+    const [only, second] = state.current.members
+      .values()
+      .filter((it) => isOnRing(it) && (this.isAway(it.id) || (it.restart && hasBegun(it.id))));
+    if (!only?.restart || second) return false;
+    return (this.#silentCounts.get(only.id) ?? 0) * TICK_MS <= only.restart.withinMs;
+  }
+
   close(): void {
     this.#unsubscribe();
     this.#timer?.cancel();
@@ -84,9 +98,11 @@ export class AwayMembers {
     const { epoch, members, snapshots } = state.current;
     const present = [...members.values()].filter((it) => isPresent(it) && it.state !== 'joining');
     const silent = present.filter(({ id }) => id !== self && !network.linkTo(id)?.reachable);
-    this.#silentCounts = new Map(
-      silent.map(({ id }) => [id, (this.#silentCounts.get(id) ?? 0) + 1]),
-    );
+    // The leader may know of a start before this peer has a link to it.
+    const countOf = (it: Member): number =>
+      it.generation === this.#generations.get(it.id) ? (this.#silentCounts.get(it.id) ?? 0) : 0;
+    this.#silentCounts = new Map(silent.map((it) => [it.id, countOf(it) + 1]));
+    this.#generations = new Map(silent.map((it) => [it.id, it.generation]));
     const away = present.filter((it) =>
       it.id === self ? it.generation !== generation : this.isAway(it.id),
     );
@@ -97,6 +113,7 @@ export class AwayMembers {
     const starts = present.flatMap((it) => (it.generation > 1 ? it.generation : [])).join();
     const copies = [
       ...away.map(({ id }) => (this.isDown(id) ? `${id} down` : id)),
+      ...(away.length > 0 && this.isRestartPlanned() ? ['planned'] : []),
       // A new snapshot has all its copies, unless one of their peers has just gone.
       ...(away.some(isOnRing) ? [this.#switchCount] : []),
     ];

@@ -187,6 +187,7 @@ export class LastCopies {
 
   #mayGoOn(): boolean {
     this.#manner.signal.throwIfAborted();
+    if (!this.#manner.isLeaving && this.#options.away.isRestartPlanned()) return false;
     return this.#others.followRing().members.some(this.#others.mayAsk);
   }
 

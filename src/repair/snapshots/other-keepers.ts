@@ -30,7 +30,7 @@ export interface KeeperOptions {
   readonly self: PeerId;
   readonly ring: Pick<RingView, 'repairPlacement'>;
   /** Their copies do not count, though they may be on the ring. */
-  readonly away: Pick<AwayMembers, 'isAway' | 'isDown'>;
+  readonly away: Pick<AwayMembers, 'isAway' | 'isDown' | 'isRestartPlanned'>;
   readonly stopping: Pick<StoppingPeers, 'isStopping'>;
   readonly network: Required<Pick<RepairNetwork, 'copy' | 'keep'>>;
   readonly logger: Logger;

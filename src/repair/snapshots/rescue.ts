@@ -36,6 +36,8 @@ export class Rescue {
       isUrgent: true,
       isRoutine: true,
       round: async (failureCount, _signal, hasCause) => {
+        // The end of the plan is a cause.
+        if (options.away.isRestartPlanned()) return true;
         let tallies: readonly Tally[] = [];
         const isOver = await options.wait.isOverAfter(async () => {
           tallies = await this.#look(failureCount < PATIENT_ROUND_COUNT, hasCause);

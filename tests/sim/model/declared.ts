@@ -60,6 +60,7 @@ export const OPERATIONS = {
   'POST /v1/mounts': 'remount',
   'DELETE /v1/mounts': 'remount',
   'PATCH /v1/mounts': 'mount',
+  'POST /v1/cluster/restart': { excuse: '`planned-restarts.test.ts` has its stories' },
   'POST /v1/cluster/recovery': { excuse: 'it may lose acknowledged changes, so no promise holds' },
   'POST /v1/bench': { excuse: 'it measures real threads and sockets' },
   'POST /v1/writes/appended': { excuse: 'it only tells the open files of FUSE mounts to grow' },

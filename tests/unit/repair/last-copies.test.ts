@@ -27,7 +27,7 @@ function roundIn(
       ranges: noSums,
       state: new ReplicatedState(),
       ring: { repairPlacement: () => world.placementOf(self) },
-      away: { isAway: () => false, isDown: () => false },
+      away: { isAway: () => false, isDown: () => false, isRestartPlanned: () => false },
       stopping: { isStopping: () => false },
       keeper: { release: (findSpare) => findSpare().then(() => []) },
       spares: { released: () => undefined },
@@ -85,7 +85,11 @@ test('rescue: once all members are back, a round reads only the ranges that stil
   const [offered, kept] = [new Set<string>(), new Set<string>()];
   const round = roundIn(world, {
     catalog,
-    away: { isAway: (peer) => isAway && peer === 'c', isDown: () => false },
+    away: {
+      isAway: (peer) => isAway && peer === 'c',
+      isDown: () => false,
+      isRestartPlanned: () => false,
+    },
     async *ranges({ peers }) {
       yield { ...exact!, sum };
       if (peers.length !== 3) yield below!;

@@ -61,6 +61,7 @@ async function world() {
     const service = new ClusterService({
       self: id,
       timers: DEFAULT_TIMERS,
+      counting: undefined as never,
       guests: { roll: { list: () => Promise.resolve([]) } },
       announcement: { address: '' },
       consensus,

@@ -10,6 +10,7 @@ export const AUDIT_ACTIONS = [
   'mount',
   'transfer',
   'remove',
+  'restart',
   'recover',
   'placement',
   'snapshot',

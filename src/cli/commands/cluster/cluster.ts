@@ -22,7 +22,7 @@ import { quorumOf, spareVotersText, standingOf } from '../../../base/model/quoru
 import { MORE_ROOM } from '../../../findings/check.ts';
 import { findingsOf, isUrgent } from '../../../findings/findings.ts';
 import { findingLines, workOf } from '../../findings.ts';
-import { isAbsent, isDead, pathsField, standingLines } from './standing.ts';
+import { isAbsent, isDead, pathsField, restartLines, standingLines } from './standing.ts';
 
 export async function runClusterStatus(context: CliContext): Promise<number> {
   const client = await context.connect();
@@ -42,6 +42,7 @@ export async function runClusterStatus(context: CliContext): Promise<number> {
   ].flatMap((block) => (block.length > 0 ? ['', ...block] : []));
   await context.print({ ...view, findings }, () => [
     ...standingLines(view, findings, context.peerFlag),
+    ...restartLines(view),
     ...blocks,
   ]);
   return 0;

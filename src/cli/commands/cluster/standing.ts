@@ -7,7 +7,7 @@ import type { ClusterView, MemberView } from '../../../contract/values.ts';
 import { startOrRemove } from '../../../findings/check.ts';
 import type { Facts, Finding } from '../../../findings/findings.ts';
 import { findingCountsText, withPeer } from '../../findings.ts';
-import { type Field, formatCount, plural, printable } from '../../text/format.ts';
+import { type Field, formatCount, formatTime, plural, printable } from '../../text/format.ts';
 
 export function isDead({ state, reachable }: MemberView): boolean {
   return state === 'down' || reachable === false;
@@ -15,6 +15,18 @@ export function isDead({ state, reachable }: MemberView): boolean {
 
 export function isAbsent(member: MemberView): boolean {
   return isDead(member) || member.state === 'suspect';
+}
+
+/** Who may be away without anything being copied, and until when. */
+export function restartLines({ members }: ClusterView): string[] {
+  const planned = members.filter(({ restartUntilMs }) => restartUntilMs !== undefined);
+  const away = planned.find(isAbsent);
+  const untilMs = (away ?? planned[0])?.restartUntilMs;
+  if (untilMs === undefined) return [];
+  const text = away
+    ? `${away.address} is away for a planned restart. Reads use the other copies, and nothing is copied for it`
+    : `A restart of ${planned.map(({ address }) => address).join(', ')} is planned`;
+  return [printable(`${text} until ${formatTime(untilMs)}.`)];
 }
 
 export function standingLines(
@@ -29,7 +41,9 @@ export function standingLines(
   if (stale || !members.some(({ id }) => id === leaderId))
     return [`No leader responds, so loads have to wait. ${peers}.`];
   // A member that the cluster has judged has a finding.
-  const [silent, ...others] = absent.filter(({ state }) => state === 'up');
+  const [silent, ...others] = absent.filter(
+    (it) => it.state === 'up' && it.restartUntilMs === undefined,
+  );
   const { isSafe, text } = reserveOf(members);
   const found = findings.length > 0 && `, with ${findingCountsText(findings)}`;
   if (!silent) {

@@ -14,6 +14,7 @@ import { LivenessJudge, type LivenessLimits } from './liveness-judge.ts';
 import { MemberPruning, type MemberLimits } from './member-pruning.ts';
 import type { MemberCalls } from '../member-calls.ts';
 import { PlacementWatch, type PlacementWatchOptions } from './placement-watch.ts';
+import { RestartTimes } from './restart-times.ts';
 import { StatePruning, type PruningLimits } from './state-pruning.ts';
 import { VoterKeeper, type VoterKeeperOptions, type VoterLimits } from './voter-keeper.ts';
 
@@ -44,6 +45,7 @@ export class LeaderDuties {
   readonly #memberPruning: MemberPruning;
   readonly #forced: ForcedRemovals;
   readonly #voters: VoterKeeper;
+  readonly #restarts: RestartTimes;
   #timer: Timer | undefined;
   #tickMs = 0;
   #leading = false;
@@ -56,6 +58,7 @@ export class LeaderDuties {
     this.#judge = new LivenessJudge(self, limits);
     this.#hungLogs = new HungLogs(options.calls, options.clock);
     this.#voters = new VoterKeeper(options, this.#judge);
+    this.#restarts = new RestartTimes(options.clock);
     this.#pruning = new StatePruning(limits);
     this.#memberPruning = new MemberPruning(limits);
     this.#forced = new ForcedRemovals(options.calls);
@@ -127,6 +130,7 @@ export class LeaderDuties {
 
   async #round(nowMs: number): Promise<void> {
     await this.#attempt(() => this.#judgeMembers(nowMs));
+    await this.#attempt(() => this.#endRestarts());
     await this.#attempt(() => this.#forced.perform((id, proposed) => this.#remove(id, proposed)));
     await this.#attempt(() => this.#removeDrained());
     await this.#removeGone();
@@ -165,6 +169,13 @@ export class LeaderDuties {
     for (const { id, verdict } of commands) logger.info('member judged', { member: id, verdict });
     // Together: a verdict that waited for its turn could be out of date.
     await Promise.all(commands.map(commit));
+  }
+
+  async #endRestarts(): Promise<void> {
+    const { clock, state, commit } = this.#options;
+    const ids = this.#restarts.overAmong(state().members.values());
+    if (ids.length > 0)
+      await commit({ kind: 'member.plan', ids, withinMs: 0, atMs: clock.wallMs() });
   }
 
   /**

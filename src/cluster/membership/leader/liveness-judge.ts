@@ -121,7 +121,8 @@ export class LivenessJudge {
     const silentMs = this.silenceMs(member.id, heardMs, nowMs);
     const { suspectAfterMs, downAfterMs } = this.#limits;
     const allMs = silentMs + this.#earlierSilenceMs(member.id, heardMs, hasEnded);
-    if (allMs >= downAfterMs + graceMs && silentMs >= suspectAfterMs + graceMs) return 'down';
+    const isOverdue = allMs >= downAfterMs + graceMs && silentMs >= suspectAfterMs + graceMs;
+    if (isOverdue && !member.restart) return 'down';
     if (allMs >= suspectAfterMs + graceMs && state === 'up') return 'suspect';
     if (silentMs >= suspectAfterMs) return undefined;
     // A member that was not heard under this leadership yet keeps its state: it may be alive or not.

@@ -26,6 +26,7 @@ import {
   type Member,
   type MemberState,
 } from '../records/member.ts';
+import { withPlansAfter } from '../planned-restarts.ts';
 import { withSparedPins } from '../spared-pins.ts';
 
 /** Longest text in an announcement, in characters. */
@@ -132,10 +133,13 @@ export function announce(state: ClusterState, command: CommandOf<'member.announc
   }
   if (!readsFormat(announced, state.format)) return refuseVersion(state, 'announce', announced);
   const revived = known.state === 'draining' ? 'draining' : 'up';
-  const stateSinceMs = known.state === revived ? known.stateSinceMs : command.atMs;
+  const isRestart = announced.generation > known.generation;
+  const isSame = known.state === revived && !(isRestart && known.restart);
+  const stateSinceMs = isSame ? known.stateSinceMs : command.atMs;
   // Why the fields of `known` are not copied: the peer may have gone back to a version without some.
   const member = { ...announced, raftId: known.raftId, state: revived, stateSinceMs } as const;
-  const next = withMember(state, member);
+  const { restart } = known;
+  const next = withMember(state, restart && !isRestart ? { ...member, restart } : member);
   return done(next, { epoch: next.epoch });
 }
 
@@ -209,7 +213,8 @@ function withMember(state: ClusterState, member: Member): ClusterState {
   const moved = wasOwner !== isOwner || (isOwner && (!isSame || isRezoned));
   const members = new Map(state.members);
   members.set(member.id, member);
-  return { ...state, members, epoch: moved ? epoch(state.epoch + 1) : state.epoch };
+  const next = { ...state, members, epoch: moved ? epoch(state.epoch + 1) : state.epoch };
+  return withPlansAfter(next, before, member);
 }
 
 /**

@@ -2,6 +2,7 @@
  * `apply(state, command)` gives the next state. It handles every kind of command, and the same command
  * on the same state gives the same bytes on every peer.
  */
+import { planRestarts } from '../planned-restarts.ts';
 import { invariant, unreachable } from '../../../base/invariant.ts';
 import { withChanges } from './apply-change.ts';
 import { free, freed, withOvertakenFrees, withoutGoneMembers } from './apply-free.ts';
@@ -110,6 +111,8 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return judge(state, command);
     case 'member.slow':
       return markSlow(state, command);
+    case 'member.plan':
+      return planRestarts(state, command);
     case 'member.drain':
       return changeState(state, command.id, 'draining', command.atMs);
     case 'member.remove':

@@ -42,6 +42,13 @@ export interface Member extends Announcement {
   readonly isDropped?: true;
   /** It hardly gets the CPU: see `membership/slow-judge.ts`. From cluster format 8 on. */
   readonly slow?: Slowness;
+  /** See `planned-restarts.ts`. From cluster format 13 on. */
+  readonly restart?: PlannedRestart;
+}
+
+export interface PlannedRestart {
+  readonly withinMs: number;
+  readonly untilMs: number;
 }
 
 export interface Slowness {

@@ -7,7 +7,10 @@ import { quoted } from '../../../load/job/spec/canonical-path.ts';
 import type { Use } from '../access/use.ts';
 import { boolean, json, route, whole, type Route } from '../route.ts';
 import { isPrincipal } from '../../../cluster/state/shares.ts';
-import { fields, flag, present } from '../../../load/job/spec/fields.ts';
+import { formatExactDuration } from '../../../base/units.ts';
+import { RESTART_MAX_MS } from '../../../cluster/state/planned-restarts.ts';
+import { durationOf } from '../../../base/model/path-rule.ts';
+import { fields, flag, present, text } from '../../../load/job/spec/fields.ts';
 import * as schemas from '../../../contract/schemas/cluster.ts';
 import {
   HISTORY_MAX_COUNT,
@@ -26,7 +29,7 @@ const memberId = z
   .refine(isUuid, MEMBER_RULE)
   .meta({ format: 'uuid' })
   .transform(peerId);
-const ACTIONS_ON_MEMBERS = ['transfer', 'remove', 'recover', 'placement'];
+const ACTIONS_ON_MEMBERS = ['transfer', 'remove', 'restart', 'recover', 'placement'];
 
 export const forceSwitch = boolean(false).describe(
   'true switches a store to or from `writes=live` also where that affects snapshots',
@@ -85,6 +88,35 @@ export const CLUSTER_ROUTES = [
       await services.cluster.transferLeadership(to);
       note({ action: 'transfer', subject: to });
       return { to };
+    },
+  }),
+
+  route('POST /v1/cluster/restart', {
+    right: { role: 'admin', paths: 'none' },
+    change: 'keyed',
+    summary:
+      'Plan a restart, during which nothing is copied for the member. Refused if a snapshot needs the member',
+    body: fields('RestartRequest', {
+      member: memberId.optional().describe('absent: each member, one at a time'),
+      within: text
+        .transform(durationOf)
+        .refine(
+          (ms) => ms <= RESTART_MAX_MS,
+          `must be a duration of at most ${formatExactDuration(RESTART_MAX_MS)}`,
+        )
+        .transform(Math.round)
+        .meta({ examples: ['15m'] })
+        .describe('the time in which it is back; 0s ends the plan'),
+    }),
+    output: { 200: json(schemas.restartPlanned, 'planned') },
+    run: async ({ body: { member: id, within: withinMs } }, { services, attempt, note }) => {
+      await services.cluster.planRestart(id, withinMs, attempt);
+      note({
+        action: 'restart',
+        subject: id ?? 'all members',
+        details: withinMs > 0 ? `within ${formatExactDuration(withinMs)}` : 'cancelled',
+      });
+      return { withinMs };
     },
   }),
 

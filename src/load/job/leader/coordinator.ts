@@ -227,7 +227,7 @@ export class Coordinator {
     this.#restarts.get(jobId)?.cancel();
     this.#restarts.delete(jobId);
     driver?.giveWay();
-    this.#options.logger.info('job is preempted by one of a higher priority', { job: jobId });
+    this.#options.logger.info('job gives up its place', { job: jobId });
   }
 
   #drive(job: JobRecord, state: ClusterState): void {

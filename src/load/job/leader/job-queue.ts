@@ -2,6 +2,7 @@
 import type { JobId } from '../../../base/ids.ts';
 import type { ClusterState } from '../../../cluster/state/cluster-state.ts';
 import { activeJobsIn, type JobRecord, lineOf } from '../../../cluster/state/records/job-record.ts';
+import { memberAwaitedBy } from '../../../cluster/state/planned-restarts.ts';
 import { isPrincipal } from '../../../cluster/state/shares.ts';
 import { JOB_PRIORITIES } from '../spec/spec.ts';
 import { roomTakerOf } from './room-turns.ts';
@@ -35,7 +36,11 @@ export function queueOf(
   }
   const held = active.filter((job) => {
     const taker = roomTakerOf(state, job);
-    return jobBefore(state, job) ?? (taker && !isDriven(job.id) && !isStalled(taker));
+    return (
+      jobBefore(state, job) ??
+      memberAwaitedBy(state, job) ??
+      (taker && !isDriven(job.id) && !isStalled(taker))
+    );
   });
   const turnCounts = new Map<string, number>();
   // The sorts are stable, so jobs of equal rank stay in the order of their submission.

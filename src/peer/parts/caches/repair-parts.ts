@@ -42,7 +42,10 @@ interface Context extends CareContext {
   readonly order: Pick<ChangeParts, 'repaired'>;
 }
 
-export interface RepairParts extends Pick<SnapshotCare, 'keeper' | 'rescue' | 'risks' | 'proofs'> {
+export interface RepairParts extends Pick<
+  SnapshotCare,
+  'keeper' | 'rescue' | 'risks' | 'proofs' | 'counting'
+> {
   readonly loop: RepairLoop;
   readonly news: LossNews;
   readonly watch: SnapshotWatch;
@@ -220,6 +223,7 @@ export function openRepairParts(context: Context): RepairParts {
     ranges: new RangeMemory(),
     rescue,
     risks,
+    counting: care.counting,
     proofs,
     news,
     watch,

@@ -67,7 +67,7 @@ export function openServices(context: Context): ServiceParts {
   const { mountPoints } = platform.stores;
   calls.mountType.handle((location) => mountPoints.typeAt(location));
   const changes = openChangeFeed(context);
-  const status = openStatusServices({ wiring, ports, order, reads });
+  const status = openStatusServices({ wiring, ports, order, reads, repair });
   const cacheService = new CacheService({
     readLink,
     catalog: local.catalog,

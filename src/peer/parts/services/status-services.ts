@@ -12,6 +12,7 @@ import { PathReadiness } from '../../../read/readiness/path-readiness.ts';
 import { troublesOf } from '../access-parts.ts';
 import { openGuestUse } from '../caches/usage-parts.ts';
 import type { Wiring } from '../cluster/cluster-parts.ts';
+import type { RepairParts } from '../caches/repair-parts.ts';
 import type { PortState } from '../life-parts.ts';
 import type { ReadParts } from '../read-parts.ts';
 import type { ChangeParts } from '../write/change-parts.ts';
@@ -21,6 +22,7 @@ interface Context {
   readonly ports: Pick<PortState, 'obstacle'>;
   readonly order: ChangeParts;
   readonly reads: ReadParts;
+  readonly repair: Pick<RepairParts, 'counting'>;
 }
 
 export interface StatusServices {
@@ -33,7 +35,13 @@ export interface StatusServices {
   readonly support: SupportService;
 }
 
-export function openStatusServices({ wiring, ports, order, reads }: Context): StatusServices {
+export function openStatusServices({
+  wiring,
+  ports,
+  order,
+  reads,
+  repair,
+}: Context): StatusServices {
   const { platform, settings, local, cluster, access, metrics, closer, logger } = wiring;
   const { self, state, ring, calls, network, consensus, leader, proposer } = cluster;
   const { stores, clock } = local;
@@ -51,6 +59,7 @@ export function openStatusServices({ wiring, ports, order, reads }: Context): St
     new AuditTrail({ calls, members, file: disks.auditFile, logger }),
   );
   const clusterService = new ClusterService({
+    counting: repair.counting,
     guests: cluster.guests,
     announcement: cluster.announcement,
     state: readState,

@@ -87,6 +87,7 @@ export function openSnapshotCare(
     self,
     state,
     network: cluster.network,
+    stopping: cluster.stopping,
     generation,
     suspectAfterMs,
     downAfterMs,

@@ -221,6 +221,7 @@ export const ROUTES: Readonly<Record<Need, readonly string[]>> = {
     'POST /v1/snapshots/hand-over',
     'GET /v1/cluster/audit',
     'POST /v1/cluster/transfer',
+    'POST /v1/cluster/restart',
     'DELETE /v1/cluster/members/:id',
     'POST /v1/cluster/placement',
     'GET /v1/cluster/recovery',

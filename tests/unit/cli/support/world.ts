@@ -207,6 +207,7 @@ export class World {
       cluster: {
         view: async () => respond(() => this.#view()),
         self: () => ({ id: PEER_A, address: '127.0.0.1:1', usage: NO_USAGE, catalogCount: 0 }),
+        planRestart: () => Promise.resolve(),
         transferLeadership: async (to) =>
           respond(() => {
             this.transferred.push(to);

@@ -401,6 +401,7 @@ export function fakeServices(): FakeServices {
         },
         catalogCount: 0,
       }),
+      planRestart: () => Promise.resolve(),
       transferLeadership: () => Promise.resolve(),
       remove: (member, { force }) => {
         removed.push(`${member} ${force}`);

@@ -1,4 +1,6 @@
 /** Builds the status of a job from its record and, on the leader, from its live run. */
+import { memberAwaitedBy } from '../../../../cluster/state/planned-restarts.ts';
+import { cited, shell } from '../../../../base/text/shell.ts';
 import { fromWireError, type WireError } from '../../../../base/errors.ts';
 import type { PeerId, Term } from '../../../../base/ids.ts';
 import type { ClusterState } from '../../../../cluster/state/cluster-state.ts';
@@ -116,6 +118,7 @@ export function viewJob(job: JobRecord, run: RunView | undefined, context: ViewC
     hiddenWarnings(job.spec as JobSpec, context.state, context.live),
     departureWarningsOfJob(context.state, job),
     keptCountWarnings(job),
+    restartWarnings(context.state, job),
     pausedScheduleWarnings(context.state, job),
     stagedFileWarnings(job),
     awaitedMarker === undefined ? [] : markerWarning(job.spec.path, awaitedMarker),
@@ -363,6 +366,15 @@ function peerRows(
     });
   }
   return rows.sort((a, b) => (a.address < b.address ? -1 : 1));
+}
+
+function restartWarnings(state: ClusterState, job: JobRecord): string[] {
+  const member = isActiveState(job.state) ? memberAwaitedBy(state, job) : undefined;
+  if (!member) return [];
+  const cancel = shell`ringload cluster plan-restart --cancel`;
+  return [
+    `it waits for the planned restart of ${member.address}, whose share it would copy; ${cited(cancel)} lets it go on`,
+  ];
 }
 
 function absenceOf(peer: PeerId, { members }: ClusterState): PeerRow['absence'] {
