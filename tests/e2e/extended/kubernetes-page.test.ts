@@ -167,7 +167,10 @@ requires(missing)('upgrade: the values and the image of the previous release', a
   t.deepEqual(await eventsOf(closing), ROLLED);
   await t.throwsAsync(members(), { message: /401/ });
   token = await sh("kubectl get secret ringload-access -o 'jsonpath={.data.token}' | base64 -d");
-  t.regex(JSON.stringify(await apiOf('ringload-0', token).json('GET', '/v1/cluster/audit')), /"restart"/);
+  t.regex(
+    JSON.stringify(await apiOf('ringload-0', token).json('GET', '/v1/cluster/audit')),
+    /"restart"/,
+  );
   t.is(await sh('kubectl get pod ringload-0 -o jsonpath={.metadata.annotations.team}'), 'vision');
   t.deepEqual(
     (await members()).map(({ id }) => id),
