@@ -22,7 +22,6 @@ import {
 import type { SnapshotReader } from '../../read/snapshots/snapshot-reader.ts';
 import { DEFAULT_REVISION } from '../../stores/hub/kind.ts';
 import { isAtOrBelow } from '../../stores/path.ts';
-import type { Currency } from '../../versions/leases/currency.ts';
 
 const COMMIT_MAX_COUNT = 100_000;
 /** The reachable peers lack some names of the snapshot. */
@@ -31,7 +30,8 @@ const UNLISTED: readonly ErrorCode[] = ['snapshot_lost', 'peer_unreachable'];
 export interface SnapshotRevisionsParts {
   readonly state: () => LoadedState & Pick<SnapshotState, 'snapshots'>;
   readonly files: Pick<SnapshotReader, 'shownSnapshots'>;
-  readonly currency: Pick<Currency, 'serve'>;
+  /** As `versions/leases/currency.ts` has it. */
+  readonly currency: { serve<T>(read: () => Promise<T>, isCovered: () => boolean): Promise<T> };
 }
 
 /** How a caller learns the commits of snapshots. */
