@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import test from 'ava';
 import { CommandInput } from '../../../src/cli/input.ts';
 import { placeOf, reachablePlaceOf } from '../../../src/cli/run/hosts/place.ts';
-import { planOf, termsOf } from '../../../src/cli/run/plan.ts';
+import { ownRepositoriesOf, planOf, termsOf } from '../../../src/cli/run/plan.ts';
 import { runInside } from './support/run-inside.ts';
 import { isInStep } from '../../../src/cli/run/hosts/slurm.ts';
 import { endsWithin } from '../../../src/cli/run/command.ts';
@@ -221,4 +221,10 @@ test('run: a group of zombies has ended, as the orphans of a container have', as
   t.false(await endsWithin({ target: -pid }, 0));
   process.kill(pid);
   t.true(await endsWithin({ target: -pid }, 20_000));
+});
+
+test('run: --hub serves the loaded directories, but none in place of a loaded model of the hub', async (t) => {
+  const load = ['s3://b/acme/chat', 's3://b/acme/base', 'hf://acme/base@v1'];
+  t.deepEqual(ownRepositoriesOf(await planOf(input({ load, hub: true }), {})), [load[0]]);
+  t.deepEqual(ownRepositoriesOf(await planOf(input({ load }), {})), []);
 });
