@@ -95,6 +95,16 @@ const OTHER_PROGRAMS = {
     programs: ['hub-libraries', 'seaweedfs', 'fuse'],
     files: ['hub-libraries'],
   },
+  'a model that is staged, tried and moved in and out of prod': {
+    seconds: 150,
+    programs: ['hub-libraries', 'minio', 'fuse'],
+    files: ['promoted-model'],
+  },
+  'Ollama on a mount': {
+    seconds: 30,
+    programs: ['model-servers', 'ollama', 'fuse'],
+    files: ['ollama'],
+  },
   'from an empty node to the answer of llama.cpp': {
     seconds: 30,
     programs: ['model-servers', 'llama-cpp', 'fuse'],

@@ -1,4 +1,4 @@
-/** What the tests share that run the code of docs/models.md as it stands there. */
+/** What the tests share that run the code of the pages on serving as it stands there. */
 import { existsSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -13,15 +13,15 @@ export const NO_LOADERS =
   NO_FUSE ?? (existsSync(PYTHON) ? undefined : 'run tests/e2e/extended/install-model-servers.sh');
 
 /** The text below a heading, up to the next one. */
-export function sectionOf(heading: string): string {
-  const sections = readFileSync(PAGE, 'utf8').split(/^#+ /m);
+export function sectionOf(heading: string, page = PAGE): string {
+  const sections = readFileSync(page, 'utf8').split(/^#+ /m);
   const section = sections.find((text) => text.startsWith(`${heading}\n`));
-  if (section === undefined) throw new Error(`${PAGE} has no section '${heading}'`);
+  if (section === undefined) throw new Error(`${page} has no section '${heading}'`);
   return section;
 }
 
-export function blocksOf(heading: string, language: 'sh' | 'python'): string[] {
-  const blocks = sectionOf(heading).matchAll(/^```(\w+)\n([^]*?)^```$/gm);
+export function blocksOf(heading: string, language: 'sh' | 'python', page = PAGE): string[] {
+  const blocks = sectionOf(heading, page).matchAll(/^```(\w+)\n([^]*?)^```$/gm);
   return [...blocks].flatMap(([, kind, code = '']) => (kind === language ? [code] : []));
 }
 
