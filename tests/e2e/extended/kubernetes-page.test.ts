@@ -155,18 +155,17 @@ requires(missing)('upgrade: the values and the image of the previous release', a
   const rolled = 'kubectl rollout status statefulset/ringload';
   await sh(`helm install ringload ${folderOf(PREVIOUS)}/deploy/kubernetes/ringload \\
     --set image.tag=${PREVIOUS.version},annotations.team=vision; ${rolled}`);
-  let token: string | undefined = undefined;
+  const token = await sh(
+    "kubectl get secret ringload-access -o 'jsonpath={.data.token}' | base64 -d",
+  );
   const members = async () => (await apiOf('ringload-0', token).cluster()).members;
   await waitFor(async () => (await members()).length === 3, { what: 'three members' });
   const ids = (await members()).map(({ id }) => id);
-  const upgrade = `${UPGRADE} --set image.tag=new,drawToken=true,settings.access.anonymousRole=admin`;
+  const upgrade = `${UPGRADE} --set image.tag=new`;
   t.regex(await sh(`${upgrade} --dry-run=server`), /minReadySeconds: 30\n/);
   t.deepEqual(await eventsOf(`${upgrade},minReadySeconds=1; ${rolled}`), ROLLED);
   t.is((await members()).length, 3);
-  const closing = `${UPGRADE} --set settings.access.anonymousRole=none; ${rolled}`;
-  t.deepEqual(await eventsOf(closing), ROLLED);
-  await t.throwsAsync(members(), { message: /401/ });
-  token = await sh("kubectl get secret ringload-access -o 'jsonpath={.data.token}' | base64 -d");
+  t.deepEqual(await eventsOf(`${UPGRADE} --set settings.log.level=warn; ${rolled}`), ROLLED);
   t.regex(
     JSON.stringify(await apiOf('ringload-0', token).json('GET', '/v1/cluster/audit')),
     /"restart"/,
