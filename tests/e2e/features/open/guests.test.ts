@@ -123,6 +123,28 @@ step('guests: their threads answer the first read of a snapshot, at both paths',
   }
 });
 
+step('guests: they keep the snapshot of a placed tag, for which the probe asks', async (t) => {
+  const { path, keys } = stage.addFiles({ count: 2, sizeBytes: SEGMENT_BYTES });
+  const run = async (...words: string[]) =>
+    t.like(await ringload(member(stage), ...words), { code: 0 });
+  const probeOf = (name: string) => first.api.json('GET', `/readyz?path=${path}&snapshot=${name}`);
+  const untilReady = (name: string) => stage.cluster.waitFor(() => probeOf(name), name);
+  await run('load', path, '--snapshot', '--tag', 'prod');
+  stage.origin.objects.put(keys[0]!, SEGMENT_BYTES);
+  await run('load', path, '--snapshot', '--tag', 'v2', '--stage');
+  await run('snapshot', 'tag', path, 'prod', '--on', 'pool=a');
+  await untilReady('prod');
+  await t.throwsAsync(probeOf('v2'), { message: /503.*does not have all of/ });
+  await t.throwsAsync(probeOf('v3'), { message: /503.*has no snapshot v3/ });
+  await t.throwsAsync(first.api.json('GET', '/readyz?snapshot=prod'), {
+    message: /400.*needs a path/,
+  });
+  await run('snapshot', 'tag', path, 'prod', 'v2', '--move');
+  await t.notThrowsAsync(probeOf('prod'));
+  await untilReady('v2');
+  await run('snapshot', 'remove', path, '--all', '--force');
+});
+
 step('guests: writes and renames at any peer are read at once at every other', async (t) => {
   const peers = [first, member(stage), stage.cluster.guests[1]!];
   const readAll = (name: string) =>
