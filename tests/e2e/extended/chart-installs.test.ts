@@ -211,3 +211,49 @@ requires(missing)('installs: peers keep apart, and a guest gets room on a full n
   const selector = Object.entries(spec.selector).map((pair) => pair.join('='));
   t.regex(await sh(`kubectl get pods -o name -l ${selector.join()}`), /^pod.ringload-guest-\w+$/);
 });
+
+const SCALE = 'kubectl scale statefulset/ringload --replicas';
+const PEER_COUNT = "kubectl get statefulset ringload -o 'jsonpath={.spec.replicas}'";
+
+for (const release of ['this', 'the previous']) {
+  requires(missing)(
+    `installs: upgrades after kubectl scale, from ${release} release`,
+    async (t) => {
+      await enter(t, `scaled-${release.replace(' ', '-')}`);
+      const chart = release === 'this' ? CHART : `${folder.path}/${CHART}`;
+      await sh(`helm install ringload ${chart} ${NOWHERE}; ${SCALE}=5`);
+      // No pod runs, so the hooks are only rendered.
+      const upgrade = `helm upgrade ringload ${CHART} --reuse-values`;
+      const apply = (flags: string) =>
+        sh(`${upgrade} --no-hooks ${flags} >/dev/null; ${PEER_COUNT}`);
+      const hooksOf = async (flags: string): Promise<string> =>
+        (await sh(`${upgrade} ${flags} --dry-run=server`)).replace(/^MANIFEST:.*/ms, '');
+
+      await t.throwsAsync(sh(`${upgrade} --no-hooks --set replicas=6`), { message: /conflict/ });
+      const hooks = await hooksOf('--set image.tag=new');
+      t.regex(hooks, /ringload-restarts/);
+      t.notRegex(hooks, /ringload-drain/);
+      t.is(await apply('--set image.tag=new'), '5');
+      t.is(await apply('--set image.tag=newer --force-conflicts'), '5');
+
+      // That raises the value, and still removes a peer.
+      const lowering = await hooksOf('--set replicas=4 --force-conflicts');
+      t.regex(lowering, /drain\W+ringload-4\./);
+      t.notRegex(lowering, /ringload-3\./);
+      t.is(await apply('--set replicas=4 --force-conflicts'), '4');
+
+      await sh(`${SCALE}=0`);
+      t.notRegex(await hooksOf('--set image.tag=newest'), /ringload-(?:restarts|drain)/);
+      t.is(await apply('--set image.tag=newest'), '0');
+    },
+  );
+}
+
+requires(missing)('installs: a variable of extraEnv replaces that of the chart', async (t) => {
+  await enter(t, 'variables');
+  const names = ['TMPDIR', 'RINGLOAD_PEER_ADVERTISE_HOST'];
+  const own = JSON.stringify(names.map((name) => ({ name, value: 'own' })));
+  await sh(`helm install ringload ${CHART} ${GUESTS} ${NOWHERE} --set-json 'extraEnv=${own}'`);
+  for (const name of names)
+    t.is(await sh(ofPods(`containers[0].env[?(@.name=="${name}")].value`)), 'own own');
+});

@@ -41,14 +41,53 @@ case $POD_IP in *:*) export RINGLOAD_PEER_HOST="${RINGLOAD_PEER_HOST:-::}";; esa
 {{- end -}}
 {{- end }}
 
-{{/* The variables that peers and guests share. */}}
-{{- define "ringload.peerEnv" -}}
-- { name: TMPDIR, value: /var/spool/ringload }
-- name: POD_IP
-  valueFrom: { fieldRef: { fieldPath: status.podIP } }
-{{- with .Values.extraEnv }}
-{{ toYaml . }}
+{{/* The variables that only a peer has. */}}
+{{- define "ringload.memberEnv" -}}
+- name: POD_NAME
+  valueFrom: { fieldRef: { fieldPath: metadata.name } }
+- name: RINGLOAD_PEER_ADVERTISE_HOST
+  value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
+# The settings peer.machine, peer.revision and peer.rejoinAfterRemoval.
+- name: POD_MACHINE
+  valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+- name: POD_REVISION
+  valueFrom: { fieldRef: { fieldPath: "metadata.labels['controller-revision-hash']" } }
+- name: POD_REJOINS_AFTER_REMOVAL
+  value: {{ dig "peer" "rejoinAfterRemoval" true (.Values.settings | default dict) | quote }}
+{{- if and (.Values.csi).localReads (include "ringload.localSockets" .) }}
+- { name: RINGLOAD_CACHE_LOCAL_SOCKET, value: '/run/ringload-local/$(POD_NAME)' }
 {{- end }}
+{{- if (.Values.zones).enabled }}
+- name: RINGLOAD_PEER_ZONE
+  valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.label }}']" } }
+{{- end }}
+{{- end }}
+
+{{/* The variables that only a guest has. */}}
+{{- define "ringload.guestEnv" -}}
+- name: RINGLOAD_PEER_ADVERTISE_HOST
+  valueFrom: { fieldRef: { fieldPath: status.podIP } }
+{{- if include "ringload.localSockets" . }}
+- { name: RINGLOAD_CACHE_LOCAL_SOCKET, value: /run/ringload-local/guest }
+{{- end }}
+{{- end }}
+
+{{/*
+All variables of a peer or guest: the root, and the template of those that only it has. The API server refuses a
+name that is there twice, so only its last entry stays, and `extraEnv` replaces the variables of the chart.
+*/}}
+{{- define "ringload.peerEnv" -}}
+{{- $root := index . 0 -}}
+{{- $all := include (index . 1) $root | fromYamlArray -}}
+{{- $all = append $all (dict "name" "TMPDIR" "value" "/var/spool/ringload") -}}
+{{- $all = append $all (dict "name" "POD_IP" "valueFrom" (dict "fieldRef" (dict "fieldPath" "status.podIP"))) -}}
+{{- $kept := list -}}
+{{- $seen := dict -}}
+{{- range concat $all ($root.Values.extraEnv | default list) | reverse -}}
+{{- if not (hasKey $seen .name) }}{{ $kept = prepend $kept . }}{{ end -}}
+{{- $_ := set $seen .name true -}}
+{{- end -}}
+{{ toYaml $kept }}
 {{- end }}
 
 {{/* The id of the user and of the group. Empty: the platform assigns them. */}}

@@ -8,7 +8,7 @@
 {{- if and .Values.loads (include "ringload.lacksToken" (list . "loadToken")) }}
 {{- fail "loads needs loadToken, a secret with a token of the role load, because the cluster has your own access file" }}
 {{- end }}
-{{- $peerCount := int .Values.replicas }}
+{{- $peerCount := max .Values.replicas (include "ringload.peerCount" .) }}
 {{- $known := .Files.Lines "names.txt" }}
 {{- $names := list }}
 {{- range .Values.loads }}

@@ -6,6 +6,10 @@ kind: ConfigMap
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "ringload.labels" . | nindent 4 }}
+  {{- with include "ringload.appliedReplicas" . }}
+  annotations:
+    ringload/previous-replicas: {{ quote . }}
+  {{- end }}
 data:
   ringload.yaml: |
     {{- mergeOverwrite $found $settings | toYaml | nindent 4 }}

@@ -1,6 +1,6 @@
-{{- /* Only an upgrade that lowers `replicas` has this hook. Helm changes nothing before the hook has ended. */}}
+{{- /* Only an upgrade that removes peers has this hook. Helm changes nothing before the hook has ended. */}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- $from := int .Values.replicas }}
+{{- $from := include "ringload.peerCount" . | int }}
 {{- $to := int (dig "spec" "replicas" 0 $running) }}
 {{- $mayDrain := not (include "ringload.lacksToken" (list . "setupToken")) }}
 {{- if and (gt $to $from) (not $mayDrain) }}

@@ -180,13 +180,7 @@ spec:
               exec ringload "$@"{{ if $asked }} $(cat /run/ringload-node/flags){{ end }}
             - ringload
           args: [serve, --config, /etc/ringload/ringload.yaml]
-          env:
-            - name: RINGLOAD_PEER_ADVERTISE_HOST
-              valueFrom: { fieldRef: { fieldPath: status.podIP } }
-            {{- if $sockets }}
-            - { name: RINGLOAD_CACHE_LOCAL_SOCKET, value: /run/ringload-local/guest }
-            {{- end }}
-            {{- include "ringload.peerEnv" . | nindent 12 }}
+          env: {{- include "ringload.peerEnv" (list . "ringload.guestEnv") | nindent 12 }}
           {{- with (.Values.secrets).store }}
           envFrom:
             - secretRef: { name: {{ . }} }

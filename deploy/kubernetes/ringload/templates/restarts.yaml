@@ -3,12 +3,13 @@
 {{- $token := include "ringload.tokenSecret" (list . "setupToken") }}
 {{- /* This upgrade may be the one that draws the token. */}}
 {{- $isDrawn := or (not $token) (lookup "v1" "Secret" .Release.Namespace $token) }}
-{{- if and $running $isDrawn (not (include "ringload.lacksToken" (list . "setupToken"))) }}
+{{- $staying := min (include "ringload.peerCount" .) (dig "spec" "replicas" 0 $running) }}
+{{- if and $staying $isDrawn (not (include "ringload.lacksToken" (list . "setupToken"))) }}
 {{- $pod := $running.spec.template }}
 {{- $hasImage := eq (first $pod.spec.containers).image (include "ringload.image" .) }}
 {{- $hasSettings := eq (dig "metadata" "annotations" "checksum/settings" "" $pod) (include "ringload.settings" . | sha256sum) }}
 {{- if not (and $hasImage $hasSettings) }}
-{{- $peers := include "ringload.addresses" (list . 0 (min (int .Values.replicas) 3)) | splitList "," }}
+{{- $peers := include "ringload.addresses" (list . 0 (min $staying 3)) | splitList "," }}
 {{- $args := list "cluster" "plan-restart" "--if-possible" }}
 apiVersion: batch/v1
 kind: Job

@@ -4,8 +4,10 @@ kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "ringload.labels" . | nindent 4 }}
+  annotations:
+    ringload/replicas: {{ int .Values.replicas | quote }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "ringload.peerCount" . }}
   serviceName: {{ .Release.Name }}-peers
   # New peers are ready when they have found the cluster together.
   podManagementPolicy: Parallel
@@ -92,26 +94,7 @@ spec:
               exec ringload "$@"
             - ringload
           args: [serve, --config, /etc/ringload/ringload.yaml]
-          env:
-            - name: POD_NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            - name: RINGLOAD_PEER_ADVERTISE_HOST
-              value: $(POD_NAME).{{ include "ringload.peerDomain" . }}
-            # The settings peer.machine, peer.revision and peer.rejoinAfterRemoval.
-            - name: POD_MACHINE
-              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-            - name: POD_REVISION
-              valueFrom: { fieldRef: { fieldPath: "metadata.labels['controller-revision-hash']" } }
-            - name: POD_REJOINS_AFTER_REMOVAL
-              value: {{ dig "peer" "rejoinAfterRemoval" true (.Values.settings | default dict) | quote }}
-            {{- if $sockets }}
-            - { name: RINGLOAD_CACHE_LOCAL_SOCKET, value: '/run/ringload-local/$(POD_NAME)' }
-            {{- end }}
-            {{- if (.Values.zones).enabled }}
-            - name: RINGLOAD_PEER_ZONE
-              valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.label }}']" } }
-            {{- end }}
-            {{- include "ringload.peerEnv" . | nindent 12 }}
+          env: {{- include "ringload.peerEnv" (list . "ringload.memberEnv") | nindent 12 }}
           {{- with (.Values.secrets).store }}
           envFrom:
             - secretRef: { name: {{ . }} }
