@@ -6,7 +6,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { endianness } from 'node:os';
+import { endianness, networkInterfaces } from 'node:os';
 import { type Koffi, loadKoffi } from '../../io/koffi.ts';
 import { isWithinHost } from '../../connection-ends.ts';
 
@@ -93,6 +93,7 @@ const ASKED = {
   nearPort: 26,
   far: 28,
   near: 44,
+  device: 60,
   cookie: 64,
   end: 72,
 } as const;
@@ -111,6 +112,7 @@ export function bySockDiag(): OwnerLookup | undefined {
   const send = libc.func('long send(int, const void *, size_t, int)');
   const recv = libc.func('long recv(int, void *, size_t, int)');
   const close = libc.func('int close(int)');
+  const indexOfDevice = libc.func('unsigned int if_nametoindex(const char *)');
   const socket = libc.func('int socket(int, int, int)');
   const fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
   if (fd < 0) return undefined;
@@ -139,13 +141,33 @@ export function bySockDiag(): OwnerLookup | undefined {
     asked.writeUInt16BE(near.port, ASKED.nearPort);
     asked.set(far.address, ASKED.far);
     asked.set(near.address, ASKED.near);
-    const type = ask(far.address.length === 4 ? AF_INET : AF_INET6, NLM_F_REQUEST);
-    // Without such a connection, the kernel describes a socket that listens at `far`.
-    const isConnected = type === SOCK_DIAG_BY_FAMILY && told[TOLD.state] !== TCP_LISTEN;
+    const isFoundAt = (device: number): boolean => {
+      asked.writeUInt32LE(device, ASKED.device);
+      const type = ask(far.address.length === 4 ? AF_INET : AF_INET6, NLM_F_REQUEST);
+      // Without such a connection, the kernel describes a socket that listens at `far`.
+      return type === SOCK_DIAG_BY_FAMILY && told[TOLD.state] !== TCP_LISTEN;
+    };
+    // A socket that is bound to a device is found only by a question that names this device.
+    const isConnected =
+      isFoundAt(0) || devicesFor(near).some((name) => isFoundAt(indexOfDevice(name)));
     return isConnected && told.readUInt32LE(TOLD.inode) !== 0
       ? told.readUInt32LE(TOLD.user)
       : undefined;
   };
+}
+
+/** The devices through which a connection within this host can reach that end. */
+function devicesFor(end: End): string[] {
+  try {
+    return Object.entries(networkInterfaces())
+      .filter(([, addresses = []]) =>
+        addresses.some((own) => own.internal || endOf(own.address, 0).address.equals(end.address)),
+      )
+      .map(([name]) => name);
+  } catch {
+    // A sandbox may forbid the list.
+    return [];
+  }
 }
 
 const MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex');

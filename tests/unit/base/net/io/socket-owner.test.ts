@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { loadKoffi } from '../../../../../src/base/io/koffi.ts';
 import { byProcFiles, bySockDiag, endOf } from '../../../../../src/base/net/io/socket-owner.ts';
 import { requires } from '../../../../support/requires.ts';
 
@@ -22,6 +23,14 @@ const ADDRESSES = [
     : []),
 ] as const;
 
+/** As `curl --interface lo` does. */
+function bindToLoopback(socket: Socket): unknown {
+  const [SOL_SOCKET, SO_BINDTODEVICE] = [1, 25];
+  const { fd } = (socket as unknown as { _handle: { fd: number } })._handle;
+  const set = loadKoffi().load(null).func('int setsockopt(int, int, int, const char *, int)');
+  return set(fd, SOL_SOCKET, SO_BINDTODEVICE, 'lo', 3);
+}
+
 for (const open of [bySockDiag, byProcFiles]) {
   test(`socket owner: ${open.name} names the user of an open connection, and nobody else`, async (t) => {
     const lookup = open()!;
@@ -33,13 +42,20 @@ for (const open of [bySockDiag, byProcFiles]) {
       const far = endOf(socket.remoteAddress!, socket.remotePort!);
       const near = endOf(socket.localAddress!, socket.localPort!);
       const whileOpen = lookup(far, near);
+      t.is(bindToLoopback(client), 0);
+      const whileBound = lookup(far, near);
       const ofListener = lookup(near, { ...far, port: 1 });
       await Promise.all([once(client.destroy(), 'close'), once(socket.resume(), 'end')]);
       const afterClose = lookup(far, near);
       socket.destroy();
       t.deepEqual(
-        { whileOpen, ofListener, afterClose },
-        { whileOpen: process.geteuid?.(), ofListener: undefined, afterClose: undefined },
+        { whileOpen, whileBound, ofListener, afterClose },
+        {
+          whileOpen: process.geteuid?.(),
+          whileBound: process.geteuid?.(),
+          ofListener: undefined,
+          afterClose: undefined,
+        },
         `${host} to ${listened}`,
       );
     }
