@@ -21,6 +21,8 @@ const HELPER = 'fusermount3';
 /** Ubuntu has it from 25.04 on. */
 const HELPER_PROFILE = `/etc/apparmor.d/${HELPER}`;
 const CONFINED = `AppArmor lets ${HELPER} mount only below your home, /mnt, /media, /tmp and /run/user: mount there, or have root allow the directory in /etc/apparmor.d/local/${HELPER}`;
+const ON_OTHER_TYPE =
+  'only root may mount on this kind of file system: choose a directory on a local disk, such as one below /tmp';
 const IN_CONTAINER = `a container needs --device ${DEVICE} --cap-add SYS_ADMIN, and under AppArmor --security-opt apparmor=unconfined`;
 const [MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_NOATIME] = [1, 2, 4, 8, 1024];
 const [MNT_FORCE, MNT_DETACH, UMOUNT_NOFOLLOW] = [1, 2, 8];
@@ -220,6 +222,7 @@ function runHelper(args: readonly string[], socketFd?: number): void {
 /** What `fusermount3` has said, and the way out. @param isConfined AppArmor has a profile for it */
 export function helperFailure(stderr: string, isConfined: boolean): string {
   const said = stderr.trim().replaceAll('\n', '; ');
+  if (stderr.includes('mounting over filesystem type')) return `${said}: ${ON_OTHER_TYPE}`;
   const isDenied = stderr.includes('mount failed: Permission denied');
   if (isDenied && isConfined) return `${said}: ${CONFINED}`;
   return isDenied || stderr.includes('not permitted') ? `${said}: ${IN_CONTAINER}` : said;

@@ -178,6 +178,8 @@ test('a refusal of fusermount3 names AppArmor where that confines it', (t) => {
   const denied = 'fusermount3: mount failed: Permission denied\n';
   t.regex(helperFailure(denied, true), /denied: AppArmor.*\/mnt.*apparmor.d\/local\/fusermount3$/);
   t.regex(helperFailure(denied, false), /denied: a container needs/);
+  const onBeeGfs = 'fusermount3: mounting over filesystem type 0x19830326 is forbidden\n';
+  t.regex(helperFailure(onBeeGfs, false), /forbidden: .* below \/tmp$/);
   t.is(helperFailure('fusermount3: bad mount point\n', true), 'fusermount3: bad mount point');
 });
 
