@@ -1,5 +1,6 @@
 /** Copies and deletes one version of an object within its store, by what the store can do. */
 import { createHash } from 'node:crypto';
+import { checksumAmong } from '../base/checksums/s3-checksums.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import { MIB } from '../base/units.ts';
 import { forEachAtOnce } from '../base/limits/work-limit.ts';
@@ -65,17 +66,18 @@ export async function copyObject(
           sizeBytes: length,
           body: store.readRange({ ...source, sizeBytes, offset, length }, signal),
         };
-  const attributes = async () =>
-    ((described ?? (await store.stat(object.path, signal))).attributes ?? []).filter(([name]) =>
-      METADATA.test(name),
-    );
+  const attributes = async () => {
+    const { attributes: all = [] } = described ?? (await store.stat(object.path, signal));
+    const metadata = all.filter(([name]) => METADATA.test(name));
+    return { metadata, lateChecksum: checksumAmong(all) };
+  };
 
   const kept = new KeptProperties(store, object.path, signal, 'all', described);
   const commit = <T>(write: Write<T>): Promise<T> =>
     write([over === undefined ? ['if-none-match', '*'] : ['if-match', `"${over}"`]]);
 
   const inParts = async (uploads: UploadWriter, partBytes: number): Promise<WriteResponse> => {
-    const metadata = await attributes();
+    const { metadata } = await attributes();
     const begin: Write<string> = (own) => uploads.create(path, [...metadata, ...own], signal);
     const upload = { path, uploadId: await kept.forBytes(begin) };
     const count = Math.max(1, Math.ceil(sizeBytes / partBytes));
@@ -117,9 +119,12 @@ export async function copyObject(
   };
 
   const throughPeer = async (): Promise<WriteResponse> => {
-    const metadata = await attributes();
+    const { metadata, lateChecksum } = await attributes();
     const put: Write<WriteResponse> = (fields) =>
-      writer.put({ path, ...bodyOf(0, sizeBytes), fields: [...metadata, ...fields] }, signal);
+      writer.put(
+        { path, ...bodyOf(0, sizeBytes), fields: [...metadata, ...fields], lateChecksum },
+        signal,
+      );
     return kept.forBytes((own) => commit((fields) => put([...own, ...fields])));
   };
   const whole = async (): Promise<WriteResponse> => {

@@ -5,6 +5,8 @@
  * fields with lower-case names. A store keeps the attributes that it supports. Conditions hold in every
  * store: where it cannot be trusted with them, its writer compares the versions.
  */
+import type { LateChecksum } from '../base/checksums/s3-checksums.ts';
+
 export type WriteField = readonly [name: string, value: string];
 
 export interface PutRequest {
@@ -17,6 +19,8 @@ export interface PutRequest {
    */
   readonly body: Uint8Array | AsyncIterable<Uint8Array>;
   readonly fields: readonly WriteField[];
+  /** Only a store that has shown that it takes such a checksum gets it. */
+  readonly lateChecksum?: LateChecksum | undefined;
   /** With `if-none-match`: it fails with method_not_allowed unless the store itself judges that condition. */
   readonly isExclusive?: boolean;
   /** The write is {@link StoreWriter.inTurn}, in which the store has just shown this version. Null: none. */

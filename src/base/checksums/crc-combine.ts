@@ -11,7 +11,7 @@
 export const COMBINABLE_SUMS = ['crc32c', 'crc32', 'crc64nvme'] as const;
 export type CombinableSum = (typeof COMBINABLE_SUMS)[number];
 /** Hashes need all bytes in their order. `git-sha1` is the id of a git blob. */
-export type HashAlgorithm = 'md5' | 'sha1' | 'sha256' | 'git-sha1';
+export type HashAlgorithm = 'md5' | 'sha1' | 'sha256' | 'sha512' | 'git-sha1';
 export type SumAlgorithm = CombinableSum | HashAlgorithm;
 
 const SHAPES: Readonly<Record<CombinableSum, { bits: number; polynomial: bigint }>> = {

@@ -32,6 +32,11 @@ interface SignedRequest {
   readonly payload: string;
 }
 
+/** Only blanks and tabs are white space: a value has one character for each byte. */
+export function canonicalValue(value: string): string {
+  return value.replace(/[ \t]+/g, ' ').replace(/^ | $/g, '');
+}
+
 /** @returns the canonical request for an encoded path: many requests differ only in that */
 export function canonicalRequestFor({
   method,

@@ -246,6 +246,6 @@ function fromQuery({ query }: Target): SignedParts {
 function unsupported(): S3Error {
   return new S3Error(
     'InvalidRequest',
-    `The authorization mechanism you have provided is not supported. Please use ${ALGORITHM}.`,
+    `The authorization mechanism you have provided is not supported. Please use ${ALGORITHM}. In boto3, that is Config(signature_version="s3v4").`,
   );
 }

@@ -25,6 +25,7 @@ export const S3_ERRORS = {
   InvalidAccessKeyId: [403, 'The access key that you provided does not exist in our records.'],
   InvalidArgument: [400, 'Invalid Argument'],
   InvalidDigest: [400, 'The Content-MD5 or checksum value that you specified is not valid.'],
+  InvalidObjectState: [403, 'The object is archived and must be restored first.'],
   InvalidPart: [400, 'One or more of the specified parts could not be found.'],
   InvalidPartOrder: [400, 'The list of parts was not in ascending order.'],
   InvalidPartNumber: [416, 'The requested partnumber is not satisfiable'],
@@ -126,10 +127,15 @@ const COUNTERPARTS: Partial<Record<ErrorCode, S3ErrorCode>> = {
   ufs_bad_response: 'ServiceUnavailable',
 };
 
+/** The codes of S3 and Azure for an archived object. Clients restore it after this error, and not after a denial. */
+const ARCHIVED: readonly unknown[] = ['InvalidObjectState', 'BlobArchived', 'BlobBeingRehydrated'];
+
 /** Converts any thrown value to the error that the client gets. */
 export function toS3Error(thrown: unknown): S3Error {
   if (thrown instanceof S3Error) return thrown;
   const error = toRingloadError(thrown);
+  if (error.code === 'ufs_forbidden' && ARCHIVED.includes(error.details['s3Code']))
+    return new S3Error('InvalidObjectState', error.message, { cause: error });
   // SDKs repeat 500 and 503 unasked, and would get the range of another version. They report 412.
   const isGone = error.code === 'ufs_changed' && error.details['final'] === true;
   const code = isGone ? 'PreconditionFailed' : (COUNTERPARTS[error.code] ?? 'InternalError');

@@ -25,7 +25,7 @@ import type { LongResponse, S3Response, S3Request } from './message.ts';
 import { refuseSubResources, bucketLimitOf } from './parameters.ts';
 import { noSuchBucket, S3Error, toS3Error } from './s3-error.ts';
 import { getTagging } from './tagging.ts';
-import { bucketOfHost, parseTarget, queryValue } from './target.ts';
+import { bucketOfHost, parseTarget, queryValue, type Target } from './target.ts';
 import { respondToWrite } from './writes/write-door.ts';
 import type { Writes } from '../../write/objects/writes.ts';
 import { bucketsXml, locationXml, XML_HEAD } from '../../contract/s3-xml.ts';
@@ -82,6 +82,7 @@ export class S3Service {
       const named = bucketOfHost(headers.get('host'), this.#options.domain ?? '');
       const target = parseTarget(request.target, named);
       const { method, body } = request;
+      refuseForm(method, target, headers);
       const caller = this.#options.authenticator.authenticate({ method, target, headers }, request);
       principal = caller.principal;
       const routed = await this.#route({ method, target, headers, caller, body }, request.gone);
@@ -187,4 +188,12 @@ export class S3Service {
 
 function notAllowed(): S3Error {
   return new S3Error('MethodNotAllowed', undefined, { headers: [['allow', 'GET, HEAD']] });
+}
+
+/** A form has its credentials in its body, so it would be denied as if they were wrong. @throws S3Error */
+function refuseForm(method: string, { key }: Target, headers: HeaderMap): void {
+  const isForm = /^multipart\/form-data\b/i.test(headers.get('content-type'));
+  if (method !== 'POST' || key !== '' || !isForm) return;
+  const message = "Uploads from a browser's form are not implemented: use a presigned PUT.";
+  throw new S3Error('NotImplemented', message);
 }

@@ -11,6 +11,7 @@ import type { Field, HeaderMap } from '../../base/http/header-map.ts';
 import {
   basicTime,
   canonicalRequestFor,
+  canonicalValue,
   signatureOf,
   signingKey,
   stringToSign,
@@ -237,13 +238,10 @@ function canonicalRequest(
     .sort((a, b) => order(a[0], b[0]) || order(a[1], b[1]))
     .map((pair) => pair.join('='))
     .join('&');
-  const fields = names.map((name) => [name, headers.all(name).map(fold).join(',')] as const);
+  const fields = names.map(
+    (name) => [name, headers.all(name).map(canonicalValue).join(',')] as const,
+  );
   return canonicalRequestFor({ method, query, fields, payload })(path);
-}
-
-/** Removes outer blanks of a header value, and replaces several blanks by one. */
-function fold(value: string): string {
-  return value.trim().replace(/ +/g, ' ');
 }
 
 function order(a: string, b: string): number {

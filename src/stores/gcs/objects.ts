@@ -1,4 +1,5 @@
 /** How Google's two APIs describe an object, and what that is in Ringload's terms. */
+import { isUtf8 } from 'node:buffer';
 import { attributesAmong, type ObjectAttributes } from '../../base/model/object-attributes.ts';
 import type { WriteField } from '../store-writer.ts';
 import type { ObjectProperties, UfsObject } from '../under-store.ts';
@@ -127,8 +128,8 @@ export function attributesOfHeaders(headers: Headers): ObjectAttributes {
 
 /** The attributes among the fields of a write, for the JSON API. @param kept gives the missing ones */
 export function resourceOf(fields: readonly WriteField[], kept?: Resource): object {
-  const given = new Map(fields);
-  const metadata = fields.flatMap(([name, value]) =>
+  const given = new Map(fields.map(([name, value]) => [name, textOf(value)]));
+  const metadata = [...given].flatMap(([name, value]) =>
     name.startsWith(S3_META) ? [[name.slice(S3_META.length), value] as const] : [],
   );
   return {
@@ -139,6 +140,12 @@ export function resourceOf(fields: readonly WriteField[], kept?: Resource): obje
     md5Hash: given.get('content-md5'),
     crc32c: given.get('x-amz-checksum-crc32c'),
   };
+}
+
+/** JSON has text where a header has bytes. Those that are no UTF-8 count as Latin-1. */
+function textOf(value: string): string {
+  const bytes = Buffer.from(value, 'latin1');
+  return isUtf8(bytes) ? bytes.toString() : value;
 }
 
 /** The same for the XML API. */

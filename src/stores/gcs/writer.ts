@@ -48,11 +48,11 @@ export class GcsWriter extends XmlUploads<Store> implements StoreWriter {
     const condition = conditionOf(path, fields);
     const boundary = randomUUID();
     const type = new Map(fields).get('content-type') ?? 'application/octet-stream';
-    const begin = Buffer.from(
-      `--${boundary}\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n` +
-        `${JSON.stringify({ name, ...resourceOf(fields) })}\r\n` +
-        `--${boundary}\r\nContent-Type: ${type}\r\n\r\n`,
-    );
+    const begin = Buffer.concat([
+      Buffer.from(`--${boundary}\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n`),
+      Buffer.from(JSON.stringify({ name, ...resourceOf(fields) })),
+      Buffer.from(`\r\n--${boundary}\r\nContent-Type: ${type}\r\n\r\n`, 'latin1'),
+    ]);
     const end = Buffer.from(`\r\n--${boundary}--`);
     async function* parts(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       yield begin;

@@ -3,6 +3,7 @@
  * It gets lanes, kept connections, proxies, TLS, redirects, timeouts, retries, resumed ranges, the
  * comparison of checksums, and the waits that the store announces.
  */
+import type { LateChecksum } from '../../base/checksums/s3-checksums.ts';
 import type { Clock } from '../../base/clock.ts';
 import { errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -61,6 +62,8 @@ export interface DocumentRequest extends StoreRequest, SendOptions {
 export interface Upload extends DocumentRequest {
   /** True if a second attempt does no harm. */
   readonly isRepeatable?: boolean;
+  /** For S3, whose protocol can send a checksum behind a stream. */
+  readonly lateChecksum?: LateChecksum | undefined;
   /** Unless the body is a stream. Default: `readTimeoutMs`. */
   readonly timeoutMs?: number;
   /**

@@ -15,7 +15,7 @@ import { KeyStore, type KeyEntry, type KeyQuery } from '../kit/key-store.ts';
 import type { StorePage } from '../kit/listing-order.ts';
 import { factsIn, type Headers, type StoreRequest } from '../kit/protocol.ts';
 import { hasPageType } from '../kit/web-pages.ts';
-import { worthAt, WriteConditions } from '../kit/writing/conditions.ts';
+import { isAws, worthAt, WriteConditions } from '../kit/writing/conditions.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { objectChecksumIn } from './checksum.ts';
 import { CurrentClient } from './current-client.ts';
@@ -79,6 +79,7 @@ export class S3UnderStore extends KeyStore {
       this,
       new WriteConditions(this, worth, dependencies),
       this.#versioning,
+      async () => isAws(await current.origin()),
     );
   }
 
@@ -145,7 +146,13 @@ export class S3UnderStore extends KeyStore {
     signal: AbortSignal,
   ): Promise<ObjectPart | 'whole' | undefined> {
     const asked = { headers: conditionHeader(version), query: `?partNumber=${partNumber}` };
-    const headers = await this.#describe('part of', path, asked, signal).catch(unlessDeclined);
+    const headers = await this.#describe('part of', path, asked, signal).catch(
+      (thrown: unknown) => {
+        if (toRingloadError(thrown).details['status'] === 416)
+          throw new RingloadError('range_not_satisfiable', `${path} has no part ${partNumber}`);
+        unlessDeclined(thrown);
+      },
+    );
     if (!headers) return 'whole';
     const [, first, last] = /^bytes (\d+)-(\d+)\//.exec(headers['content-range'] ?? '') ?? [];
     const partCount = Number(headers['x-amz-mp-parts-count']);

@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import { basicTime, canonicalRequestFor, signatureOf } from '../../base/http/sigv4.ts';
-import { signingKey, stringToSign, uriEncode } from '../../base/http/sigv4.ts';
+import { canonicalValue, signingKey, stringToSign, uriEncode } from '../../base/http/sigv4.ts';
 import type { Headers, StoreRequest } from '../kit/protocol.ts';
 
 export interface Credentials {
@@ -77,11 +77,17 @@ export function signatures(
     if (last?.shape.length !== shape.length || last.shape.some((part, at) => part !== shape[at])) {
       const own = Object.entries(headers)
         .filter(([name]) => signed.test(name) && name !== PAYLOAD)
+        .filter(([name, value]) => !isLeftUnsigned(name, value))
         .map(([name, value]): Field => [name, canonicalValue(value)]);
       last = { shape, sign: prepare(method, query, own, payload) };
     }
     return last.sign(mark < 0 ? target : target.slice(0, mark));
   };
+}
+
+/** Stores differ in how they sign bytes beyond ASCII, and only `x-amz-` headers have to be signed. */
+function isLeftUnsigned(name: string, value: string): boolean {
+  return name.startsWith('content-') && /[\x80-\xff]/.test(value);
 }
 
 /** A stream may name its form itself. */
@@ -90,11 +96,6 @@ function payloadOf(body: StoreRequest['body'], headers: Headers): string {
   return body instanceof Uint8Array
     ? hash('sha256', body)
     : (headers[PAYLOAD] ?? 'UNSIGNED-PAYLOAD');
-}
-
-/** Only blanks and tabs are white space: a value has one character for each byte. */
-function canonicalValue(value: string): string {
-  return value.replace(/[ \t]+/g, ' ').replace(/^ | $/g, '');
 }
 
 function canonicalQuery(query: string): string {

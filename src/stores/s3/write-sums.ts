@@ -1,20 +1,26 @@
 /**
- * Adds a checksum to the objects and parts that are written to a bucket which demands one, as a bucket
- * with Object Lock does. A body in memory gets `Content-MD5`; a stream gets a CRC32 behind its bytes.
+ * Adds a checksum to the objects and parts that are written: their {@link LateChecksum}, or any one if the
+ * bucket demands it, as a bucket with Object Lock does. Then a body in memory gets `Content-MD5`, and a stream a
+ * CRC32. The checksum of a stream follows its bytes, as a trailer.
  *
  * Not every store knows such trailers, and one that does not may store the framing. So they are sent
- * only after the store has refused a write for the lack of a checksum.
+ * only after the store has refused a write for the lack of a checksum, or has passed the trial of
+ * `trailer-trials.ts`.
  */
-import { hash } from 'node:crypto';
+import {
+  checksumHeader,
+  type ChecksumName,
+  type LateChecksum,
+} from '../../base/checksums/s3-checksums.ts';
 import { ExtraSum } from '../../base/io/running-sum.ts';
 import { MIB } from '../../base/units.ts';
 import type { Upload } from '../kit/http-store.ts';
 import type { RefusedRequest } from '../kit/protocol.ts';
 
 const CHUNK_BYTES = MIB;
-const TRAILER = 'x-amz-checksum-crc32';
 /** The headers that give a write a checksum, or make it a copy. */
-const NEEDS_NONE = /^(?:content-md5|x-amz-checksum-(?:crc|sha).*|x-amz-trailer|x-amz-copy-source)$/;
+const NEEDS_NONE =
+  /^(?:content-md5|x-amz-checksum-(?:crc|sha|md5).*|x-amz-trailer|x-amz-copy-source)$/;
 const DEMAND = /MissingContentMD5|<Message>(?=[^<]*(?:checksum|Content-MD5))[^<]*Object Lock/i;
 
 export class WriteSums {
@@ -27,8 +33,19 @@ export class WriteSums {
   }
 
   shaped(upload: Upload): Upload {
-    const { body } = upload;
-    return this.#areDemanded && body && lacksSum(upload) ? withSum(upload, body) : upload;
+    const { body, lateChecksum } = upload;
+    if (!body) return upload;
+    const isDemanded = this.#areDemanded && lacksSum(upload);
+    if (!(body instanceof Uint8Array)) {
+      if (!lateChecksum && !isDemanded) return upload;
+      return withTrailer(upload, body, lateChecksum ?? { name: 'crc32', namesFraming: true });
+    }
+    const headers = { ...upload.headers };
+    if (lateChecksum) {
+      const { name, value } = lateChecksum;
+      headers[checksumHeader(name)] = value?.() ?? checksumOf(name, body);
+    } else if (isDemanded) headers['content-md5'] = checksumOf('md5', body);
+    return { ...upload, headers };
   }
 }
 
@@ -36,27 +53,41 @@ function lacksSum({ method, headers = {} }: Upload): boolean {
   return method === 'PUT' && !Object.keys(headers).some((name) => NEEDS_NONE.test(name));
 }
 
-function withSum(upload: Upload, body: NonNullable<Upload['body']>): Upload {
+/** In base64. */
+export function checksumOf(name: ChecksumName, bytes: Uint8Array): string {
+  const sum = new ExtraSum(name);
+  sum.update(bytes);
+  return base64Of(sum);
+}
+
+function base64Of(sum: ExtraSum): string {
+  return Buffer.from(sum.result(), 'hex').toString('base64');
+}
+
+function withTrailer(
+  upload: Upload,
+  body: AsyncIterable<Uint8Array>,
+  checksum: LateChecksum,
+): Upload {
   const { headers = {} } = upload;
-  if (body instanceof Uint8Array) {
-    return { ...upload, headers: { ...headers, 'content-md5': hash('md5', body, 'base64') } };
-  }
+  const { name, namesFraming = false } = checksum;
+  const encoding = ['aws-chunked', headers['content-encoding'] ?? []].flat().join(',');
   const sizeBytes = Number(headers['content-length']);
-  let framedBytes = sizeBytes + trailerOf('00000000').length;
+  let framedBytes = sizeBytes + trailerOf(name, checksumOf(name, new Uint8Array())).length;
   for (let at = 0; at < sizeBytes; at += CHUNK_BYTES)
     framedBytes += chunkHead(at, sizeBytes).length;
   return {
     ...upload,
     headers: {
       ...headers,
-      'content-encoding': ['aws-chunked', headers['content-encoding'] ?? []].flat().join(','),
+      ...(namesFraming && { 'content-encoding': encoding }),
       'content-length': String(framedBytes),
       'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
       'x-amz-decoded-content-length': String(sizeBytes),
-      'x-amz-sdk-checksum-algorithm': 'CRC32',
-      'x-amz-trailer': TRAILER,
+      'x-amz-sdk-checksum-algorithm': name.toUpperCase(),
+      'x-amz-trailer': checksumHeader(name),
     },
-    body: framed(body, sizeBytes),
+    body: framed(body, sizeBytes, checksum),
   };
 }
 
@@ -64,11 +95,12 @@ function withSum(upload: Upload, body: NonNullable<Upload['body']>): Upload {
 async function* framed(
   body: AsyncIterable<Uint8Array>,
   sizeBytes: number,
+  { name, value }: LateChecksum,
 ): AsyncGenerator<Uint8Array> {
-  const sum = new ExtraSum('crc32');
+  const sum = new ExtraSum(name);
   let at = 0;
   for await (const piece of body) {
-    sum.update(piece);
+    if (!value) sum.update(piece);
     for (let rest = piece; rest.length > 0;) {
       if (at % CHUNK_BYTES === 0) yield chunkHead(at, sizeBytes);
       const part = rest.subarray(0, CHUNK_BYTES - (at % CHUNK_BYTES));
@@ -77,7 +109,7 @@ async function* framed(
       rest = rest.subarray(part.length);
     }
   }
-  yield trailerOf(sum.result());
+  yield trailerOf(name, value?.() ?? base64Of(sum));
 }
 
 /** It ends the chunk before. */
@@ -86,6 +118,6 @@ function chunkHead(at: number, sizeBytes: number): Buffer {
   return Buffer.from(`${at === 0 ? '' : '\r\n'}${length}\r\n`);
 }
 
-function trailerOf(hex: string): Buffer {
-  return Buffer.from(`\r\n0\r\n${TRAILER}:${Buffer.from(hex, 'hex').toString('base64')}\r\n\r\n`);
+function trailerOf(name: ChecksumName, value: string): Buffer {
+  return Buffer.from(`\r\n0\r\n${checksumHeader(name)}:${value}\r\n\r\n`);
 }

@@ -17,6 +17,7 @@ import { SLOW, XmlUploads } from '../kit/writing/xml-uploads.ts';
 import { textIn, xmlOf } from '../kit/xml.ts';
 import { withEncryption } from './encryption.ts';
 import { requestFor } from './protocol.ts';
+import { TrailerTrials } from './trailer-trials.ts';
 import type { Versioning } from './versioning.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { isUnable } from '../write-outcome.ts';
@@ -24,11 +25,19 @@ import { isUnable } from '../write-outcome.ts';
 export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   readonly #conditions: WriteConditions;
   readonly #versioning: Versioning;
+  readonly #trailers: TrailerTrials;
 
-  constructor(store: HttpStore, conditions: WriteConditions, versioning: Versioning) {
+  constructor(
+    store: HttpStore,
+    conditions: WriteConditions,
+    versioning: Versioning,
+    isAws: () => Promise<boolean>,
+  ) {
     super(store);
     this.#conditions = conditions;
     this.#versioning = versioning;
+    const { clock, closing } = store;
+    this.#trailers = new TrailerTrials({ uploads: this, isAws, clock, closing });
   }
 
   conditionDoubt(): Promise<string | undefined> {
@@ -42,7 +51,9 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   async put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
     if (put.isExclusive === true)
       await this.#conditions.requireObeyed((name) => this.#probe(put, name, signal));
-    return this.#versioning.withRealId(put.path, await this.#put(put, signal));
+    const lateChecksum = await this.#trailers.takenOf(put);
+    const response = await this.#put({ ...put, lateChecksum }, signal);
+    return this.#versioning.withRealId(put.path, response);
   }
 
   /** Whether the store takes the first exclusive write of a name beside that one, and refuses the second. */
@@ -63,12 +74,12 @@ export class S3Writer extends XmlUploads<HttpStore> implements StoreWriter {
   }
 
   #put(put: PutRequest, signal: AbortSignal): Promise<WriteResponse> {
-    const { path, sizeBytes } = put;
+    const { path, sizeBytes, lateChecksum } = put;
     return this.store.keptBodies.during(put.body, sizeBytes, (body) =>
       this.#conditions.send({ ...put, kind: 'writes', body }, signal, (given, beforeChange) => {
         const fields = [['content-type', 'application/octet-stream'] as const, ...given];
         const request = { ...this.#toNew(path, fields), method: 'PUT' };
-        const upload = { ...withContent(request, { body, sizeBytes }), beforeChange };
+        const upload = { ...withContent(request, { body, sizeBytes, lateChecksum }), beforeChange };
         const isRepeatable = upload.isRepeatable === true && !beforeChange;
         return this.store.upload(`write ${path}`, { ...upload, isRepeatable }, signal, passedOn);
       }),

@@ -6,6 +6,7 @@
  * store and written to the other, past the caches. For the own path of a snapshot, the read engine stands in for
  * the store: see `io/thread-snapshots.ts`.
  */
+import { checksumAmong } from '../../base/checksums/s3-checksums.ts';
 import type { Clock } from '../../base/clock.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
@@ -26,7 +27,7 @@ import type {
 } from '../../stores/store-writer.ts';
 import type { UfsObject, UnderStore, UnderStores } from '../../stores/under-store.ts';
 import { refusal } from './refusals.ts';
-import { attributeFields, conditionFields } from './store-fields.ts';
+import { attributeFields, conditionFields, optionalField } from './store-fields.ts';
 import { requirePath } from './write-rights.ts';
 import type { ByPrincipal, CopyOptions, Part } from './writes.ts';
 
@@ -117,7 +118,7 @@ export function objectWays(
   options: CopyOptions,
   signal: AbortSignal,
 ): CopyWays {
-  const { keepsProperties = false, isExclusive = false } = options;
+  const { keepsProperties = false, isExclusive = false, checksumName } = options;
   const { metadata = false, tags = false } = options.replaces ?? {};
   const own = [...attributeFields(options.attributes), ...conditionFields(options)].filter(
     ([name]) => (metadata || !METADATA.test(name)) && (tags || name !== 'x-amz-tagging'),
@@ -136,6 +137,7 @@ export function objectWays(
       const directives: WriteField[] = [
         ['x-amz-metadata-directive', metadata ? 'REPLACE' : 'COPY'],
         ['x-amz-tagging-directive', tags ? 'REPLACE' : 'COPY'],
+        ...optionalField('x-amz-checksum-algorithm', checksumName?.toUpperCase()),
       ];
       const copy = writer.copy?.bind(writer);
       // More stores obey the condition of a write than that of a copy.
@@ -146,8 +148,12 @@ export function objectWays(
     },
     fromBody: (read) => {
       const fields = metadata ? own : [...own, ...metadataOf(source)];
+      const lateChecksum = checksumName ? { name: checksumName } : checksumAmong(source.attributes);
       const send = (more: readonly WriteField[]) =>
-        writer.put({ path, ...read(), fields: [...fields, ...more], isExclusive }, signal);
+        writer.put(
+          { path, ...read(), fields: [...fields, ...more], lateChecksum, isExclusive },
+          signal,
+        );
       return tags ? send([]) : kept.forBytes(send);
     },
   };

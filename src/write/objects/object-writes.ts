@@ -115,12 +115,16 @@ export class ObjectWrites implements W.Writes {
     const etagSeed = sum && `${sum.name} ${sum.value} ${sizeBytes}`;
     // An upload has no checksums in the store, so that parts with any kind of them fit.
     if (!part && payload.checksum) fields.push(checksumField(payload.checksum));
+    const { lateChecksum } = payload;
     const store = (body: Bytes['body']): Promise<W.Written> => {
       const request = { path, sizeBytes, body, fields };
       if (uploads) return uploads.putPart({ ...request, ...part, etagSeed }, signal);
       const put = () =>
         this.#withAttributes(path, options, (attributes, seenVersion) =>
-          writer.put({ ...request, fields: [...attributes, ...fields], seenVersion }, signal),
+          writer.put(
+            { ...request, fields: [...attributes, ...fields], lateChecksum, seenVersion },
+            signal,
+          ),
         );
       // One look at the old object serves for what is inherited, and for the comparison of a condition.
       const change = () => (inherits ? writer.inTurn?.(path, put) : undefined) ?? put();

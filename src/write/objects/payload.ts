@@ -5,9 +5,10 @@
  * declared length first, so it cannot complete an object whose body is wrong.
  */
 import { createHash } from 'node:crypto';
+import type { ChecksumName, LateChecksum } from '../../base/checksums/s3-checksums.ts';
 import { toRingloadError, type RingloadError } from '../../base/errors.ts';
 import { reasonOf, refusal } from './refusals.ts';
-import type { Body, Checksum, ChecksumName } from './writes.ts';
+import type { Body, Checksum } from './writes.ts';
 
 /** A checksum that is computed while the bytes are passed on. */
 export interface RunningSum {
@@ -63,6 +64,12 @@ export class Payload {
   get checksum(): Checksum | undefined {
     const [{ checksum }, value] = [this.#body, this.#expected];
     return checksum && value !== undefined ? { name: checksum.name, value } : undefined;
+  }
+
+  /** The checksum that the client declared, as long as its value is still to come. */
+  get lateChecksum(): LateChecksum | undefined {
+    const name = this.#expected === undefined ? this.#body.checksum?.name : undefined;
+    return name && { name, value: () => this.#expected ?? '' };
   }
 
   /** The bytes of the body. Can be read once. @throws a refusal */

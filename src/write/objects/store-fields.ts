@@ -1,5 +1,7 @@
 /** The attributes and conditions of a write, as the writer of a store takes them. */
+import { checksumHeader } from '../../base/checksums/s3-checksums.ts';
 import { invalidArgument } from '../../base/errors.ts';
+import { SAFE_IN_HEAD } from '../../base/http/header-map.ts';
 import { storeTagsOf } from '../../base/model/timed-version.ts';
 import type { WriteField } from '../../stores/store-writer.ts';
 import { refusal } from './refusals.ts';
@@ -10,7 +12,9 @@ const DEFAULT_TYPE: WriteField = ['content-type', 'binary/octet-stream'];
 /** @throws invalid_argument */
 export function attributeFields(attributes: readonly WriteField[] = []): WriteField[] {
   const fields = attributes
-    .map(([name, value]) => asciiField(name, name === 'content-encoding' ? codings(value) : value))
+    .map(([name, value]) =>
+      attributeField(name, name === 'content-encoding' ? codings(value) : value),
+    )
     .filter(([name, value]) => name !== 'content-encoding' || value !== '');
   return fields.some(([name]) => name === DEFAULT_TYPE[0]) ? fields : [...fields, DEFAULT_TYPE];
 }
@@ -25,7 +29,7 @@ export function conditionFields({ ifMatch, ifNoneMatch }: Conditions): WriteFiel
 }
 
 export function checksumField({ name, value }: Checksum): WriteField {
-  return [`x-amz-checksum-${name}`, value];
+  return [checksumHeader(name), value];
 }
 
 /** @throws invalid_argument */
@@ -33,7 +37,12 @@ export function optionalField(name: string, value: string | undefined): WriteFie
   return value === undefined ? [] : [asciiField(name, value)];
 }
 
-/** Stores differ in how they sign other characters, so the write would fail. */
+/** A value has one character for each byte, and the store gets these bytes. */
+function attributeField(name: string, value: string): WriteField {
+  if (SAFE_IN_HEAD.test(value)) return [name, value];
+  throw invalidArgument(`${name} has a character that no header can have`);
+}
+
 function asciiField(name: string, value: string): WriteField {
   if (/^[\x20-\x7e\t]*$/.test(value)) return [name, value];
   throw invalidArgument(`${name} has characters other than those of ASCII`);
@@ -43,7 +52,7 @@ function asciiField(name: string, value: string): WriteField {
 function codings(value: string): string {
   return value
     .split(',')
-    .map((coding) => coding.trim())
-    .filter((coding) => coding !== '' && coding.toLowerCase() !== 'aws-chunked')
-    .join(',');
+    .filter((coding) => !/^[ \t]*(?:aws-chunked[ \t]*)?$/i.test(coding))
+    .join(',')
+    .replace(/^[ \t]+/, '');
 }

@@ -5,6 +5,7 @@
  * Each operation checks the rights of its principal. It fails with the error of the store, or with one of
  * `refusals.ts`.
  */
+import type { ChecksumName } from '../../base/checksums/s3-checksums.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { ByteRange } from '../../base/http/byte-range.ts';
 import type { Principal } from '../../read/rights/principal.ts';
@@ -15,9 +16,6 @@ import type { UfsObject } from '../../stores/under-store.ts';
 export const OBJECT_MAX_BYTES = 5 * 1024 ** 3;
 export const PART_MAX_NUMBER = 10_000;
 export const PART_ETAG = /^[!-~]+$/;
-
-export const CHECKSUM_NAMES = ['crc32', 'crc32c', 'crc64nvme', 'sha1', 'sha256'] as const;
-export type ChecksumName = (typeof CHECKSUM_NAMES)[number];
 
 export interface Checksum {
   readonly name: ChecksumName;
@@ -94,6 +92,8 @@ export interface WriteOptions extends UploadOptions, Conditions {
 export interface CopyOptions extends WriteOptions {
   /** Only for a part. */
   readonly range?: ByteRange | undefined;
+  /** The kind of checksum that a whole copy gets. Absent: it keeps that of the source. */
+  readonly checksumName?: ChecksumName | undefined;
   /** What comes from `attributes`, and not from the source. */
   readonly replaces?: { readonly metadata: boolean; readonly tags: boolean };
   /** As a rename, and unlike CopyObject, it keeps the encryption and the storage class of the source. */

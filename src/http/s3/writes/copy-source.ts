@@ -9,7 +9,8 @@ import { checkVersionId, verdictOf } from '../objects.ts';
 import { versionIdOf } from '../parameters.ts';
 import { noSuchBucket, S3Error, toS3Error } from '../s3-error.ts';
 import { parseTarget, type Target } from '../target.ts';
-import { resultOf, type WriteCall } from './write-call.ts';
+import { algorithmOf } from './request-body.ts';
+import { orNoSuchKey, resultOf, type WriteCall } from './write-call.ts';
 import {
   attributesOf,
   conditionsOf,
@@ -30,6 +31,7 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
     ? { part }
     : {
         replaces: replacedOf(headers),
+        checksumName: algorithmOf(headers),
         attributes: attributesOf(headers),
         ...conditionsOf(headers),
       };
@@ -38,7 +40,10 @@ export async function copyObject(call: WriteCall, part?: Part): Promise<LongResp
   const fields: Field[] = id === undefined ? [] : [[`${COPY_SOURCE}-version-id`, id]];
   const xmlOf = (written: Written): string =>
     copyXml(part ? 'CopyPartResult' : 'CopyObjectResult', etagOf(written), written.mtimeMs ?? 0);
-  return { pending: resultOf(copying, xmlOf, fields), earlyHeaders: () => fields };
+  return {
+    pending: resultOf(copying.catch(orNoSuchKey(call)), xmlOf, fields),
+    earlyHeaders: () => fields,
+  };
 }
 
 /** @throws unless the caller may read the source and it meets the conditions */

@@ -5,7 +5,7 @@ import { type LongResponse, type S3Response, xmlResponse } from '../message.ts';
 import { S3Error } from '../s3-error.ts';
 import { queryValue } from '../target.ts';
 import { bodyOf, checksumOf, DOCUMENT_MAX_BYTES } from './request-body.ts';
-import { resultOf, withoutEtag, type WriteCall } from './write-call.ts';
+import { orNoSuchKey, resultOf, withoutEtag, type WriteCall } from './write-call.ts';
 import { attributesOf, conditionsOf, keepOf } from './write-fields.ts';
 import { completeXml, partsXml, readComplete, uploadXml } from './write-xml.ts';
 
@@ -31,7 +31,9 @@ export async function completeUpload(call: WriteCall, uploadId: string): Promise
   let early: readonly Field[] = [];
   const completing = writes.completeUpload(path, parts, options, (fields) => (early = fields));
   return {
-    pending: resultOf(completing, (written) => completeXml(target, etagOf(written))),
+    pending: resultOf(completing.catch(orNoSuchKey(call)), (written) =>
+      completeXml(target, etagOf(written)),
+    ),
     earlyHeaders: () => withoutEtag(early),
   };
 }

@@ -1,8 +1,9 @@
 /** What the headers of a request declare about its body: length, checksums, and the form `aws-chunked`. */
+import { CHECKSUM_NAMES, type ChecksumName } from '../../../base/checksums/s3-checksums.ts';
 import type { HeaderMap } from '../../../base/http/header-map.ts';
 import type { Unframe } from '../../../write/objects/payload.ts';
 import { refusal } from '../../../write/objects/refusals.ts';
-import { CHECKSUM_NAMES, type Body } from '../../../write/objects/writes.ts';
+import type { Body } from '../../../write/objects/writes.ts';
 import type { Call, Caller } from '../authenticator.ts';
 import { S3Error } from '../s3-error.ts';
 import type { ChunkSigning } from '../sigv4.ts';
@@ -102,8 +103,20 @@ export function checksumOf(
   if (all.length > 1) {
     throw new S3Error('InvalidRequest', 'Expecting a single x-amz-checksum- header');
   }
-  const name = CHECKSUM_NAMES.find((known) => first === `${PREFIX}${known}`);
-  if (!name) throw new S3Error('NotImplemented', `Checksums of the kind ${first} are not known.`);
+  const name = checksumNameOf(first.slice(PREFIX.length));
   const value = inHeaders.length > 0 ? headers?.find(first) : undefined;
   return { name, value };
+}
+
+/** The kind of checksum that a copy asks for. @throws S3Error */
+export function algorithmOf(headers: HeaderMap): ChecksumName | undefined {
+  const text = headers.find(`${PREFIX}algorithm`);
+  return text === undefined ? undefined : checksumNameOf(text);
+}
+
+function checksumNameOf(text: string): ChecksumName {
+  const name = CHECKSUM_NAMES.find((known) => known === text.toLowerCase());
+  if (name) return name;
+  const message = `The checksum ${text.slice(0, 80)} is not supported: use one of ${CHECKSUM_NAMES.join(', ')}.`;
+  throw new S3Error('NotImplemented', message);
 }

@@ -8,7 +8,7 @@ import type { Call } from '../authenticator.ts';
 import { xmlResponse, type S3Response } from '../message.ts';
 import { S3Error, toWriteError } from '../s3-error.ts';
 import { bodyOf, DOCUMENT_MAX_BYTES } from './request-body.ts';
-import { writtenPath, type WriteCall } from './write-call.ts';
+import { orNoSuchKey, writtenPath, type WriteCall } from './write-call.ts';
 import { attributesOf, conditionsOf, keepOf } from './write-fields.ts';
 import { deletedXml, readDelete } from './write-xml.ts';
 
@@ -18,7 +18,7 @@ export async function putObject(call: WriteCall, part?: Part): Promise<S3Respons
   const options = part
     ? { principal, keep, part }
     : { principal, keep, attributes: attributesOf(headers), ...conditionsOf(headers) };
-  const written = await writes.write(path, bodyOf(call), options);
+  const written = await writes.write(path, bodyOf(call), options).catch(orNoSuchKey(call));
   const fields = [...written.fields];
   const checksum = written.checksum && checksumField(written.checksum);
   if (checksum && !fields.some(([name]) => name === checksum[0])) fields.push(checksum);

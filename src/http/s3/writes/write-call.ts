@@ -1,4 +1,5 @@
 /** What all kinds of requests that write share: the path of their key, and the fields of their responses. */
+import { toRingloadError } from '../../../base/errors.ts';
 import type { Field } from '../../../base/http/header-map.ts';
 import type { Principal } from '../../../read/rights/principal.ts';
 import type { UnderStores } from '../../../stores/under-store.ts';
@@ -23,6 +24,30 @@ export interface WriteCall extends WriteParts, Call {
 export function writtenPath(bucket: Bucket, key: string): string {
   if (bucket.mounts.some(({ keyPrefix }) => key.startsWith(keyPrefix))) return pathOf(bucket, key);
   throw new S3Error('AccessDenied', `The key is outside the stores of ${bucket.name}.`);
+}
+
+/**
+ * For `catch` after a write that makes an object. S3 says that there is no object for `If-Match` to compare, where
+ * other stores only say that the condition does not hold.
+ */
+export function orNoSuchKey({
+  stores,
+  path,
+  headers,
+}: WriteCall): (thrown: unknown) => Promise<never> {
+  return async (thrown) => {
+    const isUnmet = toWriteError(thrown).code === 'PreconditionFailed';
+    if (!isUnmet || headers.find('if-match') === undefined) throw thrown;
+    const { signal } = new AbortController();
+    const isMissing = await stores
+      .storeOf(path)
+      .stat(path, signal)
+      .then(
+        () => false,
+        (refusal: unknown) => toRingloadError(refusal).code === 'ufs_not_found',
+      );
+    throw isMissing ? new S3Error('NoSuchKey') : thrown;
+  };
 }
 
 /** The response to a write whose ETag comes in a document. */

@@ -1,12 +1,13 @@
 /** The XML documents of write requests and of their responses. */
 import { isUtf8 } from 'node:buffer';
+import { CHECKSUM_NAMES, type ChecksumName } from '../../../base/checksums/s3-checksums.ts';
 import { parseXml, type XmlElement } from '../../../base/text/xml-text.ts';
 import type { PartPage } from '../../../stores/store-writer.ts';
 import { partNumberFrom } from '../parameters.ts';
 import { S3Error } from '../s3-error.ts';
 import { document, element, parent, timeOf } from '../../../contract/s3-xml.ts';
-import { CHECKSUM_NAMES, PART_ETAG, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
-import type { ChecksumName, ListedPart } from '../../../write/objects/writes.ts';
+import { PART_ETAG, PART_MAX_NUMBER } from '../../../write/objects/writes.ts';
+import type { ListedPart } from '../../../write/objects/writes.ts';
 
 const DELETE_MAX_COUNT = 1_000;
 /** The root element, and up to six elements for each part. */

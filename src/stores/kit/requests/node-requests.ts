@@ -6,11 +6,12 @@ import { TLSSocket } from 'node:tls';
 import { proxyHeaders } from '../../../base/net/endpoint.ts';
 import type { ResponseHead } from '../../../base/net/http-head.ts';
 import { noConnection } from './head-requests.ts';
-import type { StoreRequest } from '../protocol.ts';
+import type { Headers, StoreRequest } from '../protocol.ts';
 import type { StoreSockets } from './sockets.ts';
 
 /** So long a body waits for `100 Continue`, which not every server sends. */
 const CONTINUE_TIMEOUT_MS = 1_000;
+const DISPOSITION = 'content-disposition';
 
 interface Way {
   /** Of the request's origin. */
@@ -32,7 +33,7 @@ export function sendByNode(
     const outgoing = (isPlain ? requestPlain : requestSecure)(url, {
       method,
       agent: isPlain ? sockets.http : sockets.https,
-      headers: { ...headers, ...(forwarder && proxyHeaders(forwarder)) },
+      headers: { ...withDispositionFirst(headers), ...(forwarder && proxyHeaders(forwarder)) },
       // For a forwarding proxy the target has the absolute form (RFC 9112, section 3.2.2).
       path: forwarder ? `${origin}${target}` : target,
       signal,
@@ -42,7 +43,11 @@ export function sendByNode(
     });
     limitConnecting(outgoing, connectTimeoutMs);
     const sendBody = (): void => {
-      if (body === undefined || body instanceof Uint8Array) outgoing.end(body);
+      // `end` would tell Node the length before it writes the head: see `withDispositionFirst`.
+      if (body instanceof Uint8Array && outgoing.hasHeader(DISPOSITION)) {
+        outgoing.write(body);
+        outgoing.end();
+      } else if (body === undefined || body instanceof Uint8Array) outgoing.end(body);
       else pipeline(orReject(body, reject), outgoing).catch(reject);
     };
     whenExpected(outgoing, () => {
@@ -51,6 +56,12 @@ export function sendByNode(
       else sendBody();
     });
   });
+}
+
+/** Once Node knows the length of the body, it recodes the bytes beyond ASCII in Content-Disposition. */
+function withDispositionFirst(headers: Headers = {}): Headers {
+  const value = headers[DISPOSITION];
+  return value === undefined ? headers : { [DISPOSITION]: value, ...headers };
 }
 
 function whenConnected(outgoing: ClientRequest, go: () => void): void {

@@ -28,9 +28,13 @@ import { randomInt } from '../../../base/random.ts';
 /** `unproven`: conditions are sent and compared. `ignored`: they are only compared. */
 export type Worth = 'obeyed' | 'unproven' | 'ignored';
 
+export function isAws(origin: string): boolean {
+  return /(?:^|\.)s3[a-z0-9.-]*\.amazonaws\.com(?:\.cn)?$/.test(new URL(origin).hostname);
+}
+
 export function worthAt(origin: string): Worth {
+  if (isAws(origin)) return 'obeyed';
   const { hostname } = new URL(origin);
-  if (/(?:^|\.)s3[a-z0-9.-]*\.amazonaws\.com(?:\.cn)?$/.test(hostname)) return 'obeyed';
   return /(?:^|\.)storage\.googleapis\.com$/.test(hostname) ? 'ignored' : 'unproven';
 }
 

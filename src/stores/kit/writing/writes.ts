@@ -4,13 +4,16 @@ import type { PutRequest, WriteResponse, WriteField } from '../../store-writer.t
 import type { Upload } from '../http-store.ts';
 import type { Headers, StoreRequest } from '../protocol.ts';
 
-export type Content = Pick<PutRequest, 'body' | 'sizeBytes'>;
+export type Content = Pick<PutRequest, 'body' | 'sizeBytes' | 'lateChecksum'>;
 
 /** A write with a condition is not repeated: it would fail because of its own first attempt. */
-export function withContent(request: StoreRequest, { body, sizeBytes }: Content): Upload {
+export function withContent(
+  request: StoreRequest,
+  { body, sizeBytes, lateChecksum }: Content,
+): Upload {
   const headers = { ...request.headers, 'content-length': String(sizeBytes) };
   const isRepeatable = !('if-match' in headers || 'if-none-match' in headers);
-  return { ...request, headers, body, isRepeatable };
+  return { ...request, headers, body, lateChecksum, isRepeatable };
 }
 
 export function contentOf(text: string): Content {

@@ -2,6 +2,7 @@
  * Uploads in parts by the protocol of S3, which other stores speak too. The store keeps their state, so
  * each part may pass another peer.
  */
+import { CHECKSUM_NAMES } from '../../../base/checksums/s3-checksums.ts';
 import type { XmlElement } from '../../../base/text/xml-text.ts';
 import type { CompleteRequest, PartPage, PartRequest } from '../../store-writer.ts';
 import type { UploadTarget, UploadWriter, WriteResponse, WriteField } from '../../store-writer.ts';
@@ -107,8 +108,8 @@ export abstract class XmlUploads<Store extends HttpStore> implements UploadWrite
 }
 
 function partIn(part: XmlElement): PartPage['parts'][number] {
-  const sums = ['CRC32', 'CRC32C', 'CRC64NVME', 'SHA1', 'SHA256'].map(
-    (name) => [name.toLowerCase(), textIn(part, `Checksum${name}`)] as const,
+  const sums = CHECKSUM_NAMES.map(
+    (name) => [name, textIn(part, `Checksum${name.toUpperCase()}`)] as const,
   );
   return {
     partNumber: countIn(part, 'PartNumber'),

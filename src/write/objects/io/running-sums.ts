@@ -1,9 +1,9 @@
 /** Computes the checksums that clients declare, while the bytes are passed on. */
 import { crc32InBase64 } from '../../../base/checksums/crc-combine.ts';
+import type { ChecksumName } from '../../../base/checksums/s3-checksums.ts';
 import { ExtraSum } from '../../../base/io/running-sum.ts';
 import { continueCrc32c } from '../../../cache/io/checksums/folding-memory.ts';
 import type { RunningSum } from '../payload.ts';
-import type { ChecksumName } from '../writes.ts';
 
 export function newRunningSum(name: ChecksumName): RunningSum {
   if (name === 'crc32c') {

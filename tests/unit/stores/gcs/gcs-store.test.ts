@@ -187,3 +187,17 @@ test('gcs: a bucket with versioning tells the checksum of a replaced generation'
   gcs.generations = undefined;
   await t.throwsAsync(store.checksum(old, never), { code: 'ufs_changed' });
 });
+
+test('gcs: a write keeps the accents of content headers and metadata', async (t) => {
+  await using gcs = await startGcs();
+  await using store = await openGcs(`${gcs.mount},writes=live`, gcs.env);
+  const text = Buffer.from('résumé 数据').toString('latin1');
+  const fields = [
+    ['content-disposition', `attachment; filename="${text}"`],
+    ['content-type', 'text/csv'],
+    ['x-amz-meta-title', text],
+  ] as const;
+  const path = `${gcs.root}/report`;
+  await store.writer!.put({ path, sizeBytes: 1, body: Buffer.from('a'), fields }, never);
+  t.deepEqual((await store.stat(path, never)).attributes, fields);
+});

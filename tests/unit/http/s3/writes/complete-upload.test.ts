@@ -11,7 +11,7 @@ import {
 } from '@aws-sdk/client-s3';
 import test from 'ava';
 import { newRunningSum } from '../../../../../src/write/objects/io/running-sums.ts';
-import type { ChecksumName } from '../../../../../src/write/objects/writes.ts';
+import type { ChecksumName } from '../../../../../src/base/checksums/s3-checksums.ts';
 import { startScriptedStore, type StoreRequest } from '../../../../support/scripted-store.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 import { KEY_ID, S3World, SECRET, signed } from '../support.ts';

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import test from 'ava';
 import { RingloadError } from '../../../../../src/base/errors.ts';
 import { newRunningSum } from '../../../../../src/write/objects/io/running-sums.ts';
-import { CHECKSUM_NAMES } from '../../../../../src/write/objects/writes.ts';
+import { CHECKSUM_NAMES } from '../../../../../src/base/checksums/s3-checksums.ts';
 import { waitFor } from '../../../../support/wait-for.ts';
 import { ODD_KEYS, S3_ONLY_ODD_KEYS } from '../../../../support/odd-keys.ts';
 import { type Reply, S3World, signed } from '../support.ts';
@@ -345,7 +345,6 @@ for (const [what, code, headers] of [
   ],
   ['an append', 'NotImplemented', [['x-amz-write-offset-bytes', '0']]],
   ['a copy with a body', 'InvalidRequest', [['x-amz-copy-source', '/b/c']]],
-  ['metadata beyond ASCII', 'InvalidArgument', [['x-amz-meta-name', 'gr\u00fc\u00dfe']]],
   ['an MD5 that is none', 'InvalidDigest', [['content-md5', 'abc']]],
   ['a tag that is not to be there', 'NotImplemented', [['if-none-match', '"a"']]],
 ] as const) {
@@ -495,7 +494,7 @@ test('writes: a condition or an operation that is not implemented is refused', a
 test('writes: the attributes in a presigned URL are checked like headers', async (t) => {
   await using world = await S3World.open({ writable: true });
   const put = (query: string) => send(world, 'PUT', `/b/a?${query}`, { body: 'new' });
-  for (const query of ['x-amz-meta-a=1%0D%0Ab', 'x-amz-meta-a%3Ab=1', 'x-amz-meta-a=%C3%BC'])
+  for (const query of ['x-amz-meta-a=1%0D%0Ab', 'x-amz-meta-a%3Ab=1', 'x-amz-meta-a=%7F'])
     t.is((await put(query)).code, 'InvalidArgument');
   t.is(
     (await put('trace=1&x-amz-checksum-crc32=AAAAAA%3D%3D&x-amz-meta-by=me&x-amz-meta-none='))
