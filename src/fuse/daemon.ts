@@ -40,6 +40,8 @@ import { SpoolThreads } from './writing/spool/spool-threads.ts';
 import { Spool } from './writing/spool/spool.ts';
 import { cloneDevice, listFuseMounts } from './kernel/system.ts';
 import { NamesFrom } from './nodes/names-from.ts';
+import { DirectoryTimes } from './nodes/directory-times.ts';
+import { StoreClock } from './nodes/store-clock.ts';
 import { Tree } from './nodes/tree.ts';
 import type { Writing } from './writing/operations.ts';
 import { exitAtOnce } from '../base/io/disk-queues.ts';
@@ -138,6 +140,7 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
     table,
     channel,
     changed: new ChangedPaths(),
+    clock: new StoreClock({ client, logger }),
   };
   // The request thread and a reader need a core each. Without a further one, threads only add their messages.
   const spareCount = Math.max(0, coreCount - 2);
@@ -168,6 +171,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const tree: Tree = new Tree({ namesFrom, ...shared, isCurrent: () => changes.isCurrent });
   const followers = new Followers({ ...shared, peers, grants });
   const changes = new Changes({ ...shared, tree, local, grants, followers });
+  const times = new DirectoryTimes({ ...shared, tree });
+  changes.onChanged = (path) => times.changed(path);
   const onReplaced = (path: string): void => changes.report(path);
   const versions = new OpenVersions({ ...shared, peers: local, tree, onReplaced });
   const { device } =
@@ -227,7 +232,18 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
       ...(lastError && { lastError }),
     };
   };
-  const parts = { ...shared, peers, tree, changes, followers, reader, opened, status, waits };
+  const parts = {
+    ...shared,
+    peers,
+    tree,
+    times,
+    changes,
+    followers,
+    reader,
+    opened,
+    status,
+    waits,
+  };
   if (settings.write) {
     const [{ Uploads }, { startWriting }] = await Promise.all([
       import('./writing/uploads/uploads.ts'),
@@ -253,7 +269,8 @@ export async function runDaemon(order: DaemonOrder, version: string): Promise<vo
   const overlay = writing?.overlay;
   channel.serve(
     offers.over(operations, {
-      attributesOf: (node) => followers.shown(node, overlay?.attributesOf(node) ?? node),
+      attributesOf: (node) =>
+        followers.shown(node, overlay?.attributesOf(node) ?? times.known(node)),
       hasOwn: (node) => overlay?.hasOwn(node) === true,
     }),
   );

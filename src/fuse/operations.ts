@@ -8,6 +8,7 @@ import type { MountWaits } from './reading/mount-waits.ts';
 import { RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Followers } from './appends/followers.ts';
 import type { Changes } from './nodes/changes.ts';
+import type { DirectoryTimes } from './nodes/directory-times.ts';
 import { ERRNO, type FuseRequest, type Operations } from './kernel/channel.ts';
 import { kernelMsOf } from './nodes/name-index.ts';
 import { isAlias, shownName } from './nodes/names.ts';
@@ -43,6 +44,7 @@ export interface ReadingParts {
   readonly settings: FuseSettings;
   readonly table: NodeTable;
   readonly tree: Tree;
+  readonly times: DirectoryTimes;
   readonly reader: Reader;
   readonly opened: OpenedFiles;
   readonly changes: Changes;
@@ -149,9 +151,13 @@ export function readingOperations(parts: ReadingParts): Operations {
     },
 
     [OP.GETATTR]: (request) => {
-      const { nodeId } = request;
-      const node = nodeId >= STATUS_FIRST_ID ? statuses.attributes(nodeId) : table.get(nodeId);
-      request.respond(attributesResponse(node, settings));
+      const { nodeId, pid } = request;
+      const respond = (attributes: Attributes): void =>
+        request.respond(attributesResponse(attributes, settings));
+      const node = nodeId < STATUS_FIRST_ID ? table.get(nodeId) : undefined;
+      if (node?.isDirectory === true) return parts.times.current(node, pid).then(respond);
+      respond(node ?? statuses.attributes(nodeId));
+      return undefined;
     },
 
     [OP.READDIRPLUS]: (request, body) =>
@@ -189,8 +195,11 @@ export function readingOperations(parts: ReadingParts): Operations {
   };
 }
 
-function shown({ overlay, followers }: ReadingParts, { node }: Pick<Entry, 'node'>): Attributes {
-  return followers.shown(node, overlay?.attributesOf(node) ?? node);
+function shown(
+  { overlay, followers, times }: ReadingParts,
+  { node }: Pick<Entry, 'node'>,
+): Attributes {
+  return followers.shown(node, overlay?.attributesOf(node) ?? times.known(node));
 }
 
 async function list(

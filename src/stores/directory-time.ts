@@ -21,19 +21,27 @@ export interface Marker {
   readonly lookUp: () => Promise<{ readonly attributes?: ObjectAttributes } | undefined>;
 }
 
-/** @param below the objects at every depth, without the directory's own marker @returns 0 if unknown */
-export async function directoryTimeOf(
-  below: readonly Pick<UfsObject, 'path' | 'mtimeMs'>[],
-  marker: Marker | undefined,
-): Promise<number> {
+type Listed = Pick<UfsObject, 'path' | 'mtimeMs'>;
+
+/** As {@link directoryTimeOf}, without a request. Undefined: the marker has to be looked up. */
+export function listedTimeOf(below: readonly Listed[], markerMs = 0): number | undefined {
   const files = below.filter(({ path }) => !path.endsWith('/'));
   const newestMs = Math.max(0, ...(files.length > 0 ? files : below).map((it) => it.mtimeMs));
-  if (!marker) return newestMs;
-  const mayBeRenamed = files.length > 0 && isLaterTime(marker.mtimeMs, newestMs);
-  const attributes = mayBeRenamed ? (await marker.lookUp())?.attributes : undefined;
+  const mayBeRenamed = files.length > 0 && markerMs > 0 && isLaterTime(markerMs, newestMs);
+  return mayBeRenamed ? undefined : Math.max(newestMs, markerMs);
+}
+
+/** @param below the objects at every depth, without the directory's own marker @returns 0 if unknown */
+export async function directoryTimeOf(
+  below: readonly Listed[],
+  marker: Marker | undefined,
+): Promise<number> {
+  const listedMs = listedTimeOf(below, marker?.mtimeMs);
+  if (listedMs !== undefined || !marker) return listedMs ?? 0;
+  const attributes = (await marker.lookUp())?.attributes;
   const [, type = ''] = attributes?.find(([name]) => name === 'content-type') ?? [];
   const keptMs = Number(KEPT_TIME.exec(type)?.[1]);
-  return keptMs > 0 && keptMs <= marker.mtimeMs ? keptMs : Math.max(newestMs, marker.mtimeMs);
+  return keptMs > 0 && keptMs <= marker.mtimeMs ? keptMs : marker.mtimeMs;
 }
 
 /** For the marker of a renamed directory. */

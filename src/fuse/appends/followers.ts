@@ -10,6 +10,7 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { toRingloadError } from '../../base/errors.ts';
 import { type Append, APPEND_TELL_MS, isSameVersion } from '../../base/net/append.ts';
 import type { Peers } from '../../client/peers.ts';
+import type { StoreClock } from '../nodes/store-clock.ts';
 import type { Grants } from '../sequential/grants.ts';
 import type { Channel, FuseRequest, Operations } from '../kernel/channel.ts';
 import {
@@ -25,6 +26,7 @@ import { directoryFacts, type Node, type NodeTable } from '../nodes/node-table.t
 import type { Counters } from '../settings.ts';
 
 export interface FollowersOptions {
+  readonly clock: StoreClock;
   readonly settings: FileOwnership;
   readonly table: NodeTable;
   readonly channel: Pick<Channel, 'send'>;
@@ -37,7 +39,8 @@ interface Follower {
   readonly id: number;
   readonly inode: number;
   newest: Append;
-  mtimeMs: number;
+  /** When this mount heard of that version, by the monotonic clock. */
+  heardAtMs: number;
 }
 
 const PATH_MAX_COUNT = 16_384;
@@ -68,19 +71,19 @@ export class Followers {
   }
 
   take(append: Append): void {
-    const { table, grants } = this.#options;
+    const { table, grants, clock } = this.#options;
     const { path } = append;
-    const mtimeMs = Date.now();
+    const heardAtMs = performance.now();
     const nodes = this.#nodesBefore(append);
     const joined = this.filesBefore(append, nodes)
       .filter(({ id }) => !this.has(id))
       .map(({ id, inode = id }) => {
         const node = nodes.find((each) => each.id === id);
-        return { id, inode: (node && this.#inodeOf(node)) ?? inode, newest: append, mtimeMs };
+        return { id, inode: (node && this.#inodeOf(node)) ?? inode, newest: append, heardAtMs };
       });
     const kept: Follower[] = [];
     for (const follower of [...(this.#byPath.get(path) ?? []), ...joined]) {
-      if (isBefore(follower.newest, append)) Object.assign(follower, { newest: append, mtimeMs });
+      if (isBefore(follower.newest, append)) Object.assign(follower, { newest: append, heardAtMs });
       this.#byId.delete(follower.id);
       if (!this.#options.channel.send(notifications.dropAttributes(follower.id))) continue;
       this.#byId.set(follower.id, follower);
@@ -93,13 +96,15 @@ export class Followers {
       this.plainFromId = Math.max(this.plainFromId, id + 1);
     }
     if (joined.length > 0) grants.review();
+    // A mount that only reads has no write of its own by which to set the clock.
+    if (kept.length > 0) void clock.fileWritten(path, append.version, heardAtMs - APPEND_TELL_MS);
   }
 
   /** What the kernel gets with the name of a node. `tail -F` takes another inode number for another file. */
   shown(node: Node, attributes: Attributes): Attributes {
     if (this.#byId.size === 0) return attributes;
     const follower = this.#byId.get(node.id);
-    if (follower) return attributesOf(follower);
+    if (follower) return attributesOf(follower, this.#options.clock);
     const inode = this.#inodeOf(node);
     return inode === undefined ? attributes : { ...attributes, inode };
   }
@@ -113,7 +118,7 @@ export class Followers {
         const { nodeId } = request;
         const follower = this.#byId.get(nodeId);
         if (!follower) return operations[OP.GETATTR]?.(request, body);
-        request.respond(attributesResponse(attributesOf(follower), settings));
+        request.respond(attributesResponse(attributesOf(follower, this.#options.clock), settings));
       },
       [OP.READ]: (request, body) =>
         this.has(request.nodeId)
@@ -124,12 +129,17 @@ export class Followers {
 
   /** For a follower. @throws as `Peers.read` */
   async read(request: FuseRequest, { offset, length }: WantedBytes): Promise<void> {
-    const { peers, counters } = this.#options;
+    const { peers, counters, clock } = this.#options;
     const follower = this.#byId.get(request.nodeId);
     counters.reads++;
     while (follower) {
       const { newest } = follower;
-      const file = { ...newest, mtimeMs: follower.mtimeMs, segmentSizeBytes: 0, replicaCount: 0 };
+      const file = {
+        ...newest,
+        mtimeMs: clock.at(follower.heardAtMs),
+        segmentSizeBytes: 0,
+        replicaCount: 0,
+      };
       const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, file.sizeBytes - offset)));
       try {
         if (bytes.length > 0) await peers.read(file, offset, bytes, request.deadlineMs);
@@ -168,6 +178,9 @@ function isBefore(known: Append, append: Append): boolean {
   return append.earlier.some((version) => isSameVersion(version, known));
 }
 
-function attributesOf({ id, inode, newest: { sizeBytes }, mtimeMs }: Follower): Attributes {
-  return { id, inode, isDirectory: false, sizeBytes, mtimeMs, validMs: 0 };
+function attributesOf(
+  { id, inode, newest: { sizeBytes }, heardAtMs }: Follower,
+  clock: StoreClock,
+): Attributes {
+  return { id, inode, isDirectory: false, sizeBytes, mtimeMs: clock.at(heardAtMs), validMs: 0 };
 }

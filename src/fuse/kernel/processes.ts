@@ -23,7 +23,7 @@ const PF_EXITING = 4;
 /** Fields of `stat`, counted from the one behind the name. */
 const [PARENT_AT, FLAGS_AT, EXIT_CODE_AT] = [1, 6, 49];
 
-/** The numbers of system calls. `renames` are `rename` and `renameat`, which have no flags. */
+/** The numbers of system calls. `renames` are `rename` and `renameat`, which have no flags. `stats` are all that give times. */
 const CALLS = new Map([
   [
     'x64',
@@ -34,6 +34,7 @@ const CALLS = new Map([
       openat: '257',
       rmdir: '84',
       unlinkat: '263',
+      stats: ['4', '5', '6', '262', '332'],
     },
   ],
   [
@@ -45,6 +46,7 @@ const CALLS = new Map([
       openat: '56',
       rmdir: undefined,
       unlinkat: '35',
+      stats: ['79', '80', '291'],
     },
   ],
 ]).get(process.arch);
@@ -111,6 +113,12 @@ export async function isRemovingDirectory(threadId: number): Promise<boolean | u
   return (
     number === CALLS?.rmdir || (number === CALLS?.unlinkat && Number(given[2]) === AT_REMOVEDIR)
   );
+}
+
+/** Whether the thread waits in a call that gives it the times of a file. Undefined if the daemon may not trace it. */
+export async function isInStat(threadId: number): Promise<boolean | undefined> {
+  const [number = ''] = await callOf(threadId);
+  return /^\d+$/.test(number) ? CALLS?.stats.includes(number) : undefined;
 }
 
 /** The number of the system call in which the thread waits, and its arguments. */

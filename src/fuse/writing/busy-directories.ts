@@ -12,7 +12,7 @@ import { BoundedMap } from '../../base/collections/bounded-map.ts';
 import { compareUtf8 } from '../../base/text/utf8-order.ts';
 import { isAlias } from '../nodes/names.ts';
 import { directoryFacts, type Node } from '../nodes/node-table.ts';
-import type { DirectoryTimes } from './directory-times.ts';
+import type { DirectoryTimes } from '../nodes/directory-times.ts';
 import type { WritingParts } from './parts.ts';
 import { kindOf } from '../../stores/table.ts';
 

@@ -24,6 +24,7 @@
 import { constants } from 'node:fs';
 import { type ErrorCode, errorFields, RingloadError, toRingloadError } from '../../base/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { StoreClock } from '../nodes/store-clock.ts';
 import type { Node } from '../nodes/node-table.ts';
 import { type Attributes, TRANSFER_MAX_BYTES } from '../kernel/protocol.ts';
 import { Content, type ContentParts, type Renaming } from './content.ts';
@@ -47,6 +48,7 @@ export interface DraftParts extends ContentParts {
   readonly device: string | undefined;
   readonly logger: Logger;
   readonly ledger: Ledger;
+  readonly clock: StoreClock;
 }
 
 export interface DraftOwner {
@@ -84,7 +86,6 @@ export class Draft implements Attributes {
   readonly content: Content;
   parentId: number;
   path: string;
-  mtimeMs: number;
   /** It was deleted or replaced while it was open. */
   isUnlinked = false;
   readonly #parts: DraftParts;
@@ -95,6 +96,10 @@ export class Draft implements Attributes {
   readonly #stores = new Turns();
   readonly #handles = new Map<number, Handle>();
   readonly #authors = new Set<number>();
+  /** The time of the stored version that it shows. Undefined: it has changed since. */
+  #storedMs: number | undefined;
+  /** By the monotonic clock, because the store's may be read only later. */
+  #changedAtMs = performance.now();
   #replacer: number | undefined;
   #isOutput = false;
   #isAbandoned = false;
@@ -119,9 +124,22 @@ export class Draft implements Attributes {
     this.parentId = place.parentId;
     this.path = place.path;
     this.inode = base ? parts.logs.inodes.inheritedFrom(base.id) : place.id;
-    this.mtimeMs = base?.mtimeMs ?? Date.now();
+    this.#storedMs = base?.mtimeMs;
     this.content = new Content(parts, base);
     this.#file = { device: parts.device, inode: this.inode };
+  }
+
+  get mtimeMs(): number {
+    return this.#storedMs ?? this.#parts.clock.at(this.#changedAtMs);
+  }
+
+  set mtimeMs(storedMs: number) {
+    this.#storedMs = storedMs;
+  }
+
+  /** It was written or renamed just now. */
+  touch(): void {
+    [this.#storedMs, this.#changedAtMs] = [undefined, performance.now()];
   }
 
   get sizeBytes(): number {
@@ -362,7 +380,7 @@ export class Draft implements Attributes {
       if (this.isLost) this.#failure ??= this.#refusal('the process that has opened it has died');
       if (this.#failure) throw this.#failure;
       const isFound = (await work()) === true;
-      this.mtimeMs = Date.now();
+      this.touch();
       this.#isAbandoned = false;
       if (isOutput || isFound) this.#markOutput();
     } catch (thrown) {

@@ -20,7 +20,7 @@ import { directoryFacts, type Node } from '../nodes/node-table.ts';
 import type { ReadingParts } from '../operations.ts';
 import type { Entry } from '../nodes/entries.ts';
 import type { Renaming } from './content.ts';
-import type { DirectoryTimes } from './directory-times.ts';
+import type { DirectoryTimes } from '../nodes/directory-times.ts';
 import { Draft, type DraftOwner, type DraftParts } from './draft.ts';
 import { Journals } from './journals.ts';
 import { Questions } from './questions.ts';
@@ -217,6 +217,7 @@ export class Drafts implements DraftOwner {
       this.#uploads.delete(from);
       this.questions.outdate(from);
       this.#named.set(path, draft);
+      draft.touch();
       this.onUploaded(draft, true);
     } finally {
       this.#hold(draft, -1);

@@ -10,6 +10,7 @@
  * logs or open files need its room.
  */
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
+import type { StoreClock } from '../nodes/store-clock.ts';
 import type { Grants } from '../sequential/grants.ts';
 import type { Channel } from '../kernel/channel.ts';
 import { type Attributes, notifications } from '../kernel/protocol.ts';
@@ -18,6 +19,7 @@ import type { Spool, SpoolFile } from './spool/spool.ts';
 import { Inodes } from './inodes.ts';
 
 export interface LogsParts {
+  readonly clock: StoreClock;
   readonly table: NodeTable;
   readonly spool: Spool;
   readonly channel: Pick<Channel, 'send'>;
@@ -105,7 +107,13 @@ export class Logs {
   /** For the writer of a file. @param origin the version whose bytes it has */
   begin(file: SpoolFile, origin: Node | undefined): Log {
     const ids = { nodeIds: new Set<number>(), wholeIds: new Set<number>() };
-    const log = { file, sizeBytes: file.sizeBytes, mtimeMs: Date.now(), hasWriter: true, ...ids };
+    const log = {
+      file,
+      sizeBytes: file.sizeBytes,
+      mtimeMs: this.#parts.clock.nowMs(),
+      hasWriter: true,
+      ...ids,
+    };
     if (origin) this.follow(log, origin);
     return log;
   }
@@ -148,7 +156,7 @@ export class Logs {
     }
     log.wholeIds.clear();
     log.sizeBytes = log.file.sizeBytes;
-    log.mtimeMs = Date.now();
+    log.mtimeMs = this.#parts.clock.nowMs();
   }
 
   /**

@@ -23,7 +23,6 @@ import {
 import { STOP_MAX_MS } from '../settings.ts';
 import { DirectoryRenames } from './renames/directory-renames.ts';
 import type { WritingStatus } from '../settings.ts';
-import { DirectoryTimes } from './directory-times.ts';
 import type { Caller, Draft } from './draft.ts';
 import { DRAFT_END_ID, DRAFT_FIRST_ID, Drafts, writes } from './drafts.ts';
 import { Locks } from './locks.ts';
@@ -71,7 +70,7 @@ export function startWriting(
       if (settings.write?.isForAll === true && request.uid !== 0) settings.uid = request.uid;
       return operation(request, body);
     };
-  const times = new DirectoryTimes(parts);
+  const { times } = parts;
   const check = new WriteCheck(parts.client, parts.table.root.path);
   parts.changes.onChanged = (path) => {
     times.changed(path);
@@ -150,9 +149,8 @@ export function startWriting(
     ...reading,
     [OP.GETATTR]: async (request, body) => {
       const node = request.nodeId < DRAFT_FIRST_ID ? parts.table.get(request.nodeId) : undefined;
-      if (node?.isDirectory)
-        request.respond(attributesResponse(await times.current(node), settings));
-      else if (node) request.respond(attributesResponse(logs.attributesOf(node), settings));
+      if (node?.isDirectory === false)
+        request.respond(attributesResponse(logs.attributesOf(node), settings));
       else if (isOfDraft(request))
         request.respond(attributesResponse(draftOf(request), settings, 0));
       else await reading[OP.GETATTR]?.(request, body);

@@ -3,9 +3,9 @@
  * the store has.
  *
  * A store has no directories, so `mkdir` stores an empty object whose key ends with a slash. A directory
- * without one would go with its last file. If that happens through this mount, it is marked in the table
- * and stays, until a file of the store takes its name. An `rmdir` still finds the directory then, so a recursive
- * removal can finish.
+ * without one gets it when this mount takes its last entry away (`emptied-directories.ts`). A store may refuse
+ * that, so the directory is also marked in the table, and stays until a file of the store takes its name. An `rmdir`
+ * still finds the directory then, so a recursive removal can finish.
  */
 import { constants } from 'node:fs';
 import { BoundedMap } from '../../base/collections/bounded-map.ts';
@@ -32,9 +32,10 @@ import {
 } from '../kernel/protocol.ts';
 import { BusyDirectories } from './busy-directories.ts';
 import { type DirectoryRenames, isResent } from './renames/directory-renames.ts';
-import type { DirectoryTimes } from './directory-times.ts';
+import type { DirectoryTimes } from '../nodes/directory-times.ts';
 import { Draft } from './draft.ts';
 import { DRAFT_END_ID, type Drafts, type NodeLocation, writes } from './drafts.ts';
+import { EmptiedDirectories } from './emptied-directories.ts';
 import { FileRenames } from './renames/file-renames.ts';
 import type { LockKey, Locks } from './locks.ts';
 import { OwnRenames } from './renames/own-renames.ts';
@@ -59,6 +60,7 @@ export class WrittenFolder implements Overlay {
   readonly #files: FileRenames;
   readonly #times: DirectoryTimes;
   readonly #busy: BusyDirectories;
+  readonly #emptied: EmptiedDirectories;
   readonly #ownRenames: OwnRenames;
   /** By path. */
   readonly #directories = new BoundedMap<string, Node>(REMEMBERED_MAX_COUNT);
@@ -74,6 +76,7 @@ export class WrittenFolder implements Overlay {
     this.#times = times;
     this.#busy = new BusyDirectories(parts, times);
     this.#ownRenames = new OwnRenames(parts, drafts, this.#busy);
+    this.#emptied = new EmptiedDirectories(parts);
     this.#locks = locks;
     this.#renames = renames;
     this.#files = new FileRenames(parts, drafts);
@@ -170,14 +173,19 @@ export class WrittenFolder implements Overlay {
   }
 
   async makeDirectory(request: FuseRequest, body: Buffer): Promise<void> {
-    const { table, tree, settings, uploads, logger } = this.#parts;
+    const { table, tree, settings, uploads, logger, clock } = this.#parts;
     const parent = table.get(request.nodeId);
     const path = newPath(parent, body, 8);
     checkLength(`${path}/`);
     const node = table.intern(directoryFacts(parent.id, path, false, parent.mtimeMs));
     table.flush();
     request.deadlineMs = Infinity;
-    await uploads.makeDirectory(path).catch((thrown: unknown) => {
+    const sinceMs = performance.now();
+    const onMade = (): Promise<void> => {
+      this.#emptied.marked(node);
+      return clock.directoryMade(path, sinceMs);
+    };
+    await uploads.makeDirectory(path).then(onMade, (thrown: unknown) => {
       if (toRingloadError(thrown).code !== 'invalid_argument') throw thrown;
       const fields = { path, ...errorFields(thrown) };
       logger.warn(
@@ -222,6 +230,7 @@ export class WrittenFolder implements Overlay {
       // The kernel lets nothing be created in it any more, and has it for as long as a file in it is open.
       table.retire(node.id);
       this.#keep(parent, request.pid);
+      await this.#emptied.lostEntry(parent);
     });
   }
 
@@ -235,6 +244,7 @@ export class WrittenFolder implements Overlay {
       await this.#drafts.remove(path, () => uploads.delete(path));
       this.#moveLocks({ parentId: parent.id, path }, () => draft?.id);
       this.#keep(parent, request.pid);
+      await this.#emptied.lostEntry(parent);
     });
   }
 
@@ -267,7 +277,8 @@ export class WrittenFolder implements Overlay {
       if (isExclusive) throw new Refusal(ERRNO.EINVAL);
       return this.#renameDirectory(request, source, { parentId, path });
     }
-    if (!path.startsWith(`${parent.path}/`)) this.#keep(parent);
+    const leavesParent = !path.startsWith(`${parent.path}/`);
+    if (leavesParent) this.#keep(parent);
     const [from, to] = [
       { parentId: parent.id, path: source.path },
       { parentId, path },
@@ -282,6 +293,7 @@ export class WrittenFolder implements Overlay {
       this.#moveLocks(from, () => this.#keyAt(to));
       this.#times.written(parentId);
       this.#busy.renamed(parent, from.path, path);
+      if (leavesParent) await this.#emptied.lostEntry(parent);
     });
   }
 
@@ -332,6 +344,8 @@ export class WrittenFolder implements Overlay {
     await this.#change(request, [source.path, to.path], async () => {
       await this.#renames.rename(request, source, to, isOwn, onMoved);
       await this.#deleteEmptyObject(source);
+      const parent = table.get(source.parentId);
+      if (!to.path.startsWith(`${parent.path}/`)) await this.#emptied.lostEntry(parent);
     });
   }
 

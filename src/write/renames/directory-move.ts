@@ -188,6 +188,7 @@ export class DirectoryMove extends Move {
     };
     try {
       await this.#each(files, ({ path }) => this.moved(path), copy);
+      await this.#dropRecent(times, copies.keys().next().value);
       if (times.size > 0) await sleep(clock, TIME_STEP_MS, signal);
       const isBare = files.length + marked.length === 0 && tree === this.#firstTree;
       const kept = (isBare ? directories : marked).map((path) => this.moved(path));
@@ -226,9 +227,8 @@ export class DirectoryMove extends Move {
     return undefined;
   }
 
-  /** By their new paths, the times of the marked directories that the copies would make younger. */
+  /** By their new paths, the times of the marked directories, which the copies may make younger. */
   async #timesToKeep({ files, markedAtMs }: Tree): Promise<Map<string, number>> {
-    const recentMs = this.parts.clock.wallMs() - TIME_STEP_MS;
     const contents = new Map([...markedAtMs.keys()].map((path) => [path, [] as UfsObject[]]));
     for (const file of files) {
       for (const above of pathsUpwards(file.path)) contents.get(`${above}/`)?.push(file);
@@ -238,9 +238,17 @@ export class DirectoryMove extends Move {
       if (below.length === 0) return;
       const marker = { mtimeMs: markedAtMs.get(path) ?? 0, lookUp: () => this.stat(path) };
       const mtimeMs = await directoryTimeOf(below, marker);
-      if (mtimeMs > 0 && mtimeMs < recentMs) times.set(this.moved(path), mtimeMs);
+      if (mtimeMs > 0) times.set(this.moved(path), mtimeMs);
     });
     return times;
+  }
+
+  /** Drops the times that the copies have anyway. A copy tells the store's clock, which may not be this peer's. */
+  async #dropRecent(times: Map<string, number>, copied: UfsObject | undefined): Promise<void> {
+    const copy = times.size > 0 && copied && (await this.stat(this.moved(copied.path)));
+    if (!copy) return;
+    for (const [path, mtimeMs] of times)
+      if (copy.mtimeMs - mtimeMs <= TIME_STEP_MS) times.delete(path);
   }
 
   /** As an earlier attempt leaves it, or a request whose response is lost. */

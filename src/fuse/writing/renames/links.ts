@@ -25,14 +25,14 @@ export const STAGING_NAME = /#\d+$/;
  * decides O_EXCL at the open. For other names that would publish an empty file where readers look.
  */
 export async function claimName(
-  { uploads }: WritingParts,
+  { uploads, clock }: WritingParts,
   drafts: Drafts,
   place: NodeLocation,
 ): Promise<Node> {
   const etag = await uploads.claim(place.path).catch((thrown: unknown) => {
     throw toRingloadError(thrown).code === 'ufs_changed' ? new Refusal(ERRNO.EEXIST) : thrown;
   });
-  return { ...drafts.nodeOf(place, etag, 0), mtimeMs: Date.now() };
+  return { ...drafts.nodeOf(place, etag, 0), mtimeMs: clock.nowMs() };
 }
 
 /** @param id of the file. If it is open for writing, it is stored first @returns the node of the copy */

@@ -20,6 +20,8 @@ export const PART_MAX_COUNT = 10_000;
 const WASTED_FREE_COUNT = 4;
 
 export class PartUpload {
+  /** By the monotonic clock. S3 gives the object the time at which its upload began. */
+  readonly sinceMs = performance.now();
   readonly path: string;
   readonly #partBytes: number;
   readonly #requests: PartRequests;

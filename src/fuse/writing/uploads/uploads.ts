@@ -9,10 +9,11 @@ import {
 } from '../../../base/errors.ts';
 import { ANY_ETAG_HEADER, INHERIT_HEADER, LIKE_HEADER } from '../../../base/http/write-headers.ts';
 import type { RingloadClient } from '../../../client/client.ts';
-import { entityTagOf } from '../../../contract/conditions.ts';
+import { entityTagOf, versionOfTag } from '../../../contract/conditions.ts';
 import type { WriteOutcome } from '../../../contract/values.ts';
 import { AppendNotes } from '../../appends/append-notes.ts';
 import type { Node } from '../../nodes/node-table.ts';
+import type { StoreClock } from '../../nodes/store-clock.ts';
 import type { Counters } from '../../settings.ts';
 import { OutputPauses } from './output-pauses.ts';
 import { PART_MAX_COUNT, PartUpload, type SendPart } from './part-upload.ts';
@@ -29,6 +30,7 @@ import { WrittenLoads } from './written-loads.ts';
 
 export interface UploadsOptions extends WriteRequestsOptions {
   readonly client: Pick<RingloadClient, 'children' | 'submit' | 'stat' | 'tellAppend'>;
+  readonly clock: StoreClock;
   readonly counters: Counters;
 }
 
@@ -117,12 +119,15 @@ export class Uploads {
     const fits = sizeBytes > PART_BYTES && sizeBytes <= PART_BYTES * PART_MAX_COUNT;
     if (!fits || ahead?.path !== path) this.drop(ahead);
     const begun = ahead && this.#ahead.delete(ahead) ? ahead : undefined;
+    const sinceMs = begun?.sinceMs ?? performance.now();
     const store = (parts?: PartUpload) =>
       this.#store({ path, sizeBytes, expected, inherits }, PART_BYTES, stepsOf(file), parts);
     const first =
       begun && (await this.#unlessOvertaken({ path, sizeBytes, expected }, store(begun)));
     const outcome = first ?? (await store());
     const { etag } = outcome;
+    if (etag !== undefined)
+      await this.#options.clock.fileWritten(path, versionOfTag(etag), sinceMs);
     this.pauses.uploaded(path, outcome);
     this.#written.set(path, { etag, sizeBytes, atMs: performance.now() });
     this.#options.counters.storedFiles++;
