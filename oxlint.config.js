@@ -190,7 +190,10 @@ export default defineConfig({
           {
             paths: ['node:crypto', 'crypto'].map((name) => ({
               name,
-              allowImportNames: ['createHash', 'createHmac', 'hash'],
+              allowImportNames: [
+                ...['createHash', 'createHmac', 'hash', 'hkdfSync', 'timingSafeEqual'],
+                ...['createCipheriv', 'createDecipheriv'],
+              ],
               message: inject('randomness'),
             })),
           },

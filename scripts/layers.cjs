@@ -56,7 +56,7 @@ const IMPORTS = {
     ),
   ],
   compat: ['cache', 'stores', 'cluster', 'versions', 'read', 'write', 'coordination'],
-  auth: ['stores', 'read/rights'],
+  auth: ['stores', 'types:cluster/state', 'read/rights'],
   contract: ['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', ...REPORTS],
   findings: ['stores', 'cluster/state', 'types:load/job/report', 'types:contract'],
   admin: [
@@ -76,7 +76,7 @@ const IMPORTS = {
   ],
   services: [
     ...['types:cache', 'stores', 'cluster', 'versions', 'load', 'read', 'repair', 'retention'],
-    ...['write', 'coordination', 'contract', 'findings', 'admin'],
+    ...['write', 'coordination', 'auth', 'contract', 'findings', 'admin'],
   ],
   http: [
     ...['cache', 'stores', 'cluster/state', ...JOB_FORMS, 'read', 'write', ...REPORTS],

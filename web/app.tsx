@@ -9,6 +9,7 @@ import { LoadsPage } from './pages/loads.tsx';
 import { NewLoadPage } from './pages/new-load.tsx';
 import { TimePage } from './pages/time.tsx';
 import { UsagePage } from './pages/usage.tsx';
+import { UsersPage } from './pages/users.tsx';
 import { Icon, type IconName } from './parts/icon.tsx';
 import { LostLink } from './parts/lost-link.tsx';
 import { SignedIn } from './parts/signed-in.tsx';
@@ -17,6 +18,7 @@ import { entry, hasToken, useToken } from './state/api.ts';
 import { link } from './state/book.ts';
 import { useCell } from './state/cell.ts';
 import { active } from './state/polled.ts';
+import { useRights } from './state/rights.ts';
 import { route, to, type Route } from './state/route.ts';
 
 const PAGES: readonly { readonly path: string; readonly name: string; readonly icon: IconName }[] =
@@ -26,6 +28,7 @@ const PAGES: readonly { readonly path: string; readonly name: string; readonly i
     { path: 'loads', name: 'Loads', icon: 'load' },
     { path: 'data', name: 'Data', icon: 'folder' },
     { path: 'usage', name: 'Usage', icon: 'pin' },
+    { path: 'users', name: 'Users', icon: 'user' },
     { path: 'time', name: 'Time', icon: 'time' },
   ];
 
@@ -34,6 +37,7 @@ export function App(): JSX.Element {
   const { parts } = place;
   const isOpen = useCell(entry) === 'open';
   const isLost = useCell(link).lostSinceMs !== undefined;
+  const { isAdmin } = useRights();
   const [first = ''] = parts;
   const main = useRef<HTMLElement>(null);
   const address = parts.join('/');
@@ -52,7 +56,7 @@ export function App(): JSX.Element {
           <span>Ringload</span>
         </a>
         <nav aria-label="Pages">
-          {PAGES.map((page) => (
+          {PAGES.filter(({ path }) => path !== 'users' || isAdmin).map((page) => (
             <a
               key={page.path}
               href={to(page.path)}
@@ -118,6 +122,7 @@ function Page({ parts: [name, id] }: { readonly parts: readonly string[] }): JSX
   if (name === 'readers') return <ReadersPage />;
   if (name === 'data') return <DataPage />;
   if (name === 'usage') return <UsagePage />;
+  if (name === 'users') return <UsersPage />;
   if (name === 'time') return <TimePage />;
   return <ClusterPage />;
 }

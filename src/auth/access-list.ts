@@ -36,9 +36,11 @@ export class AccessList {
   readonly keys: ReadonlyMap<string, OwnedKey>;
   readonly #limits: ReadonlyMap<string, PrincipalLimits | undefined>;
   readonly #defaults: PrincipalLimits | undefined;
+  readonly #given: readonly AccessEntry[];
 
   /** @param given no two have the same token or access key id. */
   constructor(given: readonly AccessEntry[], defaults: PrincipalLimits = {}) {
+    this.#given = given;
     const entries = given.map((entry) => withDefaults(entry, defaults));
     this.#limits = new Map(entries.map(({ name, limits }) => [name, limits]));
     this.#defaults = finiteLimits(defaults);
@@ -54,6 +56,11 @@ export class AccessList {
     this.keys = keys;
     const described = entries.map((entry) => [entry, ...entry.keys]);
     this.digest = hashOf(JSON.stringify(this.#defaults ? [described, this.#defaults] : described));
+  }
+
+  /** With further principals, to which the defaults apply too. */
+  with(further: readonly AccessEntry[]): AccessList {
+    return new AccessList([...this.#given, ...further], this.#defaults);
   }
 
   /** The jobs and pins of a principal that has left the file have the defaults. */

@@ -1,8 +1,8 @@
-/** Changes of the access file. They keep everything else in it, comments included. */
+/** Changes of principals. In the access file they keep everything else, comments included. */
 import { isMap, isSeq, type Document, type YAMLMap } from 'yaml';
 import { invalidArgument } from '../base/errors.ts';
 import { LIMIT_NAMES, type PrincipalLimits } from '../base/model/principal-limits.ts';
-import { ROLES } from '../read/rights/principal.ts';
+import { ROLES, type Principal } from '../read/rights/principal.ts';
 import { NAME_RULE, openAccessDocument, PRINCIPAL_NAME } from './access-file.ts';
 import type { AccessEntry } from './access-list.ts';
 import { limitTexts } from './file-limits.ts';
@@ -31,21 +31,15 @@ export interface Credential extends Stated {
  */
 export function withCredential(bytes: Uint8Array, file: string, added: Credential): string {
   const { name, rights, limits = {}, field, item } = added;
-  if (!PRINCIPAL_NAME.test(name)) {
-    throw invalidArgument(`name ${JSON.stringify(name)} must be ${NAME_RULE}`);
-  }
   const { entries, document } = openAccessDocument(bytes, file);
   const known = entries.find((entry) => entry.name === name);
+  rightsForCredential(known, added, file);
   if (known) {
-    checkSame(known, added, file);
     const fields = fieldsOf(document, name);
     const list = fields.get(field, true);
     if (isSeq(list)) list.add(document.createNode(item));
     else fields.set(field, document.createNode([...itemsOf(known, field), item]));
   } else {
-    if (rights.role === undefined && !rights.read && !rights.load)
-      throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
-    rightsOf(rights);
     const entry = { name, ...rights, ...Object.fromEntries(limitTexts(limits)), [field]: [item] };
     if (!isSeq(document.contents)) document.contents = document.createNode([]);
     document.add(document.createNode(entry));
@@ -82,6 +76,35 @@ export function withRights(
   return { text: textOf(document), before, after };
 }
 
+/**
+ * Those of the principal that gets a further token, or its first one.
+ * @param where it is, for messages
+ * @throws invalid_argument
+ */
+export function rightsForCredential(
+  known: Principal | undefined,
+  stated: Stated,
+  where: string,
+): Rights {
+  const { name, rights } = stated;
+  if (!PRINCIPAL_NAME.test(name))
+    throw invalidArgument(`name ${JSON.stringify(name)} must be ${NAME_RULE}`);
+  if (known) checkSame(known, stated, where);
+  else if (rights.role === undefined && !rights.read && !rights.load)
+    throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
+  return known ?? rightsOf(rights);
+}
+
+/** As {@link withRights} changes them. Undefined: none are stated. @throws invalid_argument */
+export function rightsAfter(
+  before: Rights,
+  rights: StatedRights,
+  hasAllPaths: boolean,
+): Rights | undefined {
+  const stated = hasAllPaths ? rights : completed(rights, before);
+  return stated && rightsOf(stated);
+}
+
 /** A role alone keeps the principal's paths, and paths alone keep its role. Undefined: nothing is stated. */
 function completed(stated: StatedRights, known: Rights): StatedRights | undefined {
   const { role, paths, read, load } = stated;
@@ -91,7 +114,7 @@ function completed(stated: StatedRights, known: Rights): StatedRights | undefine
 }
 
 /** A further token must not change the rights of the earlier ones by mistake. */
-function checkSame(known: AccessEntry, { name, rights, limits = {} }: Stated, file: string): void {
+function checkSame(known: Principal, { name, rights, limits = {} }: Stated, file: string): void {
   const remedy = "'ringload access set' changes that";
   const other = LIMIT_NAMES.find((each) => each in limits && limits[each] !== known.limits?.[each]);
   if (other) throw invalidArgument(`${name} has another ${other} in ${file}: ${remedy}`);

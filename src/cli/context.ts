@@ -103,7 +103,9 @@ export class CliContext {
    * @throws invalid_argument for malformed peers or durations, config_invalid for a token or a file
    *   of authorities.
    */
-  async connect({ snapshots }: { readonly snapshots?: string } = {}): Promise<RingloadClient> {
+  async connect(
+    own: { readonly snapshots?: string; readonly token?: string } = {},
+  ): Promise<RingloadClient> {
     const { peers, token, caFile, timeoutMs = CALL_TIMEOUT_DEFAULT_MS } = await this.access();
     const ca = caFile === undefined ? undefined : await authoritiesIn(caFile);
     const signal = this.interrupt();
@@ -115,8 +117,8 @@ export class CliContext {
       signal,
       onNotice,
       onWarning: (text) => printWarnings(this.terminal, text),
-      token,
-      snapshots,
+      token: own.token ?? token,
+      snapshots: own.snapshots,
       ca,
       explainsTimeouts: true,
     });

@@ -2,6 +2,7 @@
  * The client of a cluster: typed calls of the REST API, sent to any peer that responds
  * (`peer-caller.ts`). A change that is sent twice happens once.
  */
+import * as users from '../contract/schemas/users.ts';
 import { sendWithAges } from './ages.ts';
 import type { Append } from '../base/net/append.ts';
 import type { SourceChoice } from '../base/calls/source-choice.ts';
@@ -103,6 +104,15 @@ export class RingloadClient implements AsyncDisposable {
       this.#value(call('POST /v1/readers/report', readers.reported, {}, report)),
     explain: (question: Routes['POST /v1/readers/explain']['body']) =>
       this.#value(call('POST /v1/readers/explain', readers.reader, {}, question)),
+  };
+  readonly users = {
+    list: () => this.#value(call('GET /v1/users', users.userList, {})),
+    add: (body: Routes['POST /v1/users/credentials']['body']) =>
+      send(this.#caller, call('POST /v1/users/credentials', users.newCredential, {}, body)),
+    set: (body: Routes['POST /v1/users/set']['body']) =>
+      this.#value(call('POST /v1/users/set', users.user, {}, body)),
+    revoke: (body: Routes['POST /v1/users/revoke']['body']) =>
+      this.#value(call('POST /v1/users/revoke', users.revoked, {}, body)),
   };
   readonly mounts = {
     list: (): Promise<MountList> => this.#value(call('GET /v1/mounts', cluster.mountList, {})),

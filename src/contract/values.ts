@@ -1,4 +1,5 @@
 /** The types of the values that the services take and return, and that clients get. */
+import type * as users from './schemas/users.ts';
 import type { Checked } from '../base/model/checked.ts';
 import type { Append } from '../base/net/append.ts';
 import type { LogIndex, PeerId } from '../base/ids.ts';
@@ -178,3 +179,7 @@ export type SnapshotList = ValueOf<typeof snapshotList>;
 
 export type NamedJobList = ValueOf<typeof namedJobList>;
 export type NamedJobStatus = NamedJobList['jobs'][number];
+
+export type UserView = ValueOf<typeof users.user>;
+export type UserList = ValueOf<typeof users.userList>;
+export type NewCredential = ValueOf<typeof users.newCredential>;

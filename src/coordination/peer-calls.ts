@@ -187,6 +187,8 @@ export const PEER_CALLS = {
   changesLease: call<null, number>('changes.lease', 2000),
   /** Whether the peer has applied that revision. It waits for that. */
   changesApplied: call<number, boolean>('changes.applied', 3000),
+  /** The peer waits until it has applied all that is committed. */
+  catchUp: call<null, boolean>('state.catchUp', 2000),
   /** For the FUSE mounts that follow the peer, or one of its guests. */
   appended: call<Append>('changes.appended', APPEND_TELL_MS),
   /** A guest has a member run its renames. */

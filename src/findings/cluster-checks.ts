@@ -250,7 +250,7 @@ export function checkReports(view: ClusterView): readonly CheckResult[] {
         note(
           'access',
           'REST is open to everybody who reaches it',
-          'set access.file, and no access.anonymousRole',
+          'give clients tokens, and remove access.anonymousRole and cluster.insecure',
         ),
       ),
     ),

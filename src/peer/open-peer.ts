@@ -9,6 +9,7 @@
  * thread or a measurement of the host, add that to `Platform`. The type checker then asks for the real one and
  * the simulated one.
  */
+import { ClusterUsers } from '../auth/cluster-users.ts';
 import type { RequestListener } from 'node:http';
 import { followConfiguredSwitch } from '../admin/mounts/configured-switch.ts';
 import type { RulesInForce } from '../cluster/state/rule-book.ts';
@@ -117,7 +118,11 @@ async function openGround(
   const { disks, closer, metrics } = platform;
   const local = await openLocalParts(platform, settings, later);
   const logger = platform.logger.child({ peer: local.identity.peerId });
-  const access = disks.watchAccess(logger);
+  const { clusterSecrets } = settings.secrets;
+  const access = closer.own(
+    'users',
+    new ClusterUsers(disks.watchAccess(logger), clusterSecrets, local.clock),
+  );
   const cluster = await openClusterParts({
     platform,
     settings,
@@ -127,6 +132,8 @@ async function openGround(
     closer,
     logger,
   });
+  cluster.state.onChange(({ users }) => access.follow(users));
+  access.follow(cluster.state.current.users);
   const wiringOver = (seen: LocalParts): Wiring => ({
     platform,
     settings,

@@ -15,7 +15,7 @@ import type { MountHealth } from '../admin/mounts/mount-health.ts';
 import type { Metrics } from '../admin/obs/metrics.ts';
 import type { ProvenRevision } from '../services/start-sync.ts';
 import type { AuditFile } from '../auth/audit-trail.ts';
-import type { AccessWatch } from '../auth/io/access-watch.ts';
+import type { AccessSource } from '../auth/cluster-users.ts';
 import type { Ailments, Ailment } from '../base/ailments.ts';
 import type { Clock } from '../base/clock.ts';
 import type { ClusterId, JobId, PeerId } from '../base/ids.ts';
@@ -121,9 +121,6 @@ export interface Machine {
   readonly checkSending: () => readonly CheckResult[];
 }
 
-/** The principals in force. */
-export type Access = Pick<AccessWatch, 'list' | 'trouble' | 'summary' | 'onChange'>;
-
 /** The data directory, the cache directories and the access file. */
 export interface Disks {
   /** It also locks the data directory, so it is the first call. @throws data_dir_*, data_corrupt */
@@ -144,7 +141,7 @@ export interface Disks {
   openFailures(job: JobId, logger: Logger): FailureSink;
   /** Where {@link openFailures} writes. */
   failureListOf(job: JobId): string;
-  watchAccess(logger: Logger): Access;
+  watchAccess(logger: Logger): AccessSource;
   readonly mountsFile: MountsFile;
   readonly auditFile: AuditFile;
   /** What is wrong with the disk of the data directory. */

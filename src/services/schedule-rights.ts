@@ -12,7 +12,7 @@ import { isAtOrBelow } from '../stores/path.ts';
 
 export interface ScheduleRightsOptions {
   readonly state: () => ClusterState;
-  /** Undefined: this peer has no access file. */
+  /** Undefined: this peer knows no principals. */
   readonly principals: () => readonly Principal[] | undefined;
   readonly resolveLinks: ResolveLinks;
 }

@@ -116,7 +116,7 @@ function Buttons({ job }: { readonly job: JobStatus }): JSX.Element {
   return (
     <>
       <div class="buttons">
-        {isActive(state) && maySteer && (
+        {isActive(state) && rights.mayEnd(spec, snapshot) && (
           <button
             type="button"
             disabled={isBusy}

@@ -7,6 +7,7 @@ import { ask } from '../state/api.ts';
 import { useRights } from '../state/rights.ts';
 import { useCell } from '../state/cell.ts';
 import { schedules } from '../state/polled.ts';
+import { usePublished } from '../state/published.ts';
 import { to } from '../state/route.ts';
 import { useDeed } from '../state/use-answer.ts';
 import { ago, lasting } from '../words/time.ts';
@@ -31,6 +32,7 @@ export function Schedules(): JSX.Element | null {
 function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
   const { id, spec, everyMs, jobId, behind, paused, frozen, failure, lastSuccessAtMs } = schedule;
   const rights = useRights();
+  const { snapshot } = usePublished(spec.path);
   const { run, isBusy, error } = useDeed();
   const more = spec.paths ? ` and ${plural(spec.paths.length - 1, 'more path')}` : '';
   const end = (): void => {
@@ -66,7 +68,7 @@ function Row({ schedule }: { readonly schedule: ScheduleStatus }): JSX.Element {
         {behind && 'behind: '}
         {lastSuccessAtMs === undefined ? 'no success yet' : `last success ${ago(lastSuccessAtMs)}`}
       </span>
-      {rights.maySteer(spec) && (
+      {rights.mayEnd(spec, snapshot) && (
         <button type="button" disabled={isBusy} onClick={end}>
           End schedule
         </button>

@@ -24,11 +24,23 @@ export class Rights {
     return this.caller !== undefined && this.caller.role !== 'read';
   }
 
+  /** Of all paths. */
+  get isAdmin(): boolean {
+    return this.caller?.role === 'admin' && !this.caller.paths;
+  }
+
   mayLoad(path: string): boolean {
     return this.caller !== undefined && (roleAt(this.caller, path) ?? 'read') !== 'read';
   }
 
-  /** Whether it may stop or verify such a job, and end such a schedule. */
+  /** Whether it may stop such a job, and end such a schedule. @param shown the snapshot of its path */
+  mayEnd(spec: JobSpec, shown: SnapshotStatus | undefined): boolean {
+    const { owner, path } = spec;
+    const isOwn = this.actsFor(owner, path) || (!!shown && this.actsFor(shown.owner, path));
+    return this.maySteer(spec) && (isOwn || !isPrincipal(owner));
+  }
+
+  /** Whether it may repeat or verify such a job. */
   maySteer({ path, paths = [path] }: JobSpec): boolean {
     return paths.every((each) => this.mayLoad(each));
   }

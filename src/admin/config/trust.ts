@@ -96,16 +96,14 @@ interface Trust {
 export function checkExposure(trust: Trust, namesCallers: () => boolean): void {
   const { peer, cluster, s3 } = trust.config;
   if (cluster.insecure) return;
-  const lacks = lacksOf(trust);
-  if (lacks.length > 0 && !(isLoopback(peer.host) && namesCallers())) {
+  const lack = lackOf(trust);
+  if (lack && !(isLoopback(peer.host) && namesCallers())) {
     const cause = isLoopback(peer.host)
       ? 'this system does not tell which user has made a connection'
       : `peer.host ${peer.host} is not loopback`;
-    const [what, remedies] = [lacks.map(([lack]) => lack), lacks.map(([, remedy]) => remedy)];
-    throw configInvalid(
-      `${cause}, and ${what.join(' and ')}. ${remedies.join(' ')} To serve everybody instead, pass --insecure`,
-      { key: 'peer.host' },
-    );
+    throw configInvalid(`${cause}, and ${lack} To serve everybody instead, pass --insecure`, {
+      key: 'peer.host',
+    });
   }
   if (!s3.enabled || isLoopback(s3.host) || knowsClients(trust)) return;
   if (trust.secrets.s3AccessKeys.size > 0) return;
@@ -116,37 +114,26 @@ export function checkExposure(trust: Trust, namesCallers: () => boolean): void {
 }
 
 /** What a peer needs if it cannot go by the user of a connection, and how to get it. */
-function lacksOf(trust: Trust): (readonly [lack: string, remedy: string])[] {
-  const lacks: (readonly [string, string])[] = [];
-  if (trust.secrets.clusterSecret === undefined) {
-    lacks.push([
-      'there is no cluster secret',
-      'Make a secret with `(umask 077; openssl rand -hex 32 > secret)`, and set cluster.secretFile (--cluster-secret-file) or RINGLOAD_CLUSTER_SECRET on every peer.',
-    ]);
-  } else if (trust.config.cluster.secretOptional) {
-    lacks.push([
-      'cluster.secretOptional accepts peers without a secret',
-      'Remove cluster.secretOptional.',
-    ]);
-  }
-  if (!knowsClients(trust)) {
-    lacks.push([
-      'there is no access file',
-      'Make an access file with `ringload access token ops --role admin --file access.yaml`, and set access.file (--access-file), or give callers without a token a role with access.anonymousRole.',
-    ]);
-  }
-  return lacks;
+function lackOf({ secrets, config }: Trust): string | undefined {
+  if (secrets.clusterSecret === undefined)
+    return 'there is no cluster secret. Make a secret with `(umask 077; openssl rand -hex 32 > secret)`, and set cluster.secretFile (--cluster-secret-file) or RINGLOAD_CLUSTER_SECRET on every peer.';
+  return config.cluster.secretOptional
+    ? 'cluster.secretOptional accepts peers without a secret. Remove cluster.secretOptional.'
+    : undefined;
 }
 
+/** With a secret, users can be made later. */
 function knowsClients({ config, secrets }: Trust): boolean {
-  return secrets.access !== undefined || config.access.anonymousRole !== 'none';
+  const hasUsers = (secrets.access ?? secrets.clusterSecret) !== undefined;
+  return hasUsers || config.access.anonymousRole !== 'none';
 }
 
-/** Who is served without a token. */
-export function tokenlessOf({ config: { access, cluster }, secrets }: Trust): Tokenless {
+/** Who is served without a token. A host on a network may have a proxy or a tunnel of root. */
+export function tokenlessOf({ config: { access, cluster, peer }, secrets }: Trust): Tokenless {
   const given = access.anonymousRole === 'none' ? undefined : access.anonymousRole;
   if (secrets.access !== undefined) return { ownUser: given, others: given };
-  return { ownUser: 'admin', others: given ?? (cluster.insecure ? 'admin' : undefined) };
+  const others = given ?? (cluster.insecure ? 'admin' : undefined);
+  return others || isLoopback(peer.host) ? { ownUser: 'admin', others } : {};
 }
 
 /** Who is served at the S3 port without a signature. @param list the principals in force */

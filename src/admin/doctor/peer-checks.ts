@@ -167,7 +167,7 @@ export function checkExposure(
   const tokenless = tokenlessOf(settings);
   const closing =
     access.anonymousRole === 'none'
-      ? 'set access.file'
+      ? 'give clients tokens, and remove cluster.insecure'
       : 'give clients tokens, and remove access.anonymousRole';
 
   const clients = openingOf(peer.host, tokenless, 'a token');

@@ -27,6 +27,6 @@ export function checkTeams(
   const shown = [...names.slice(0, NAMED_MAX_COUNT), ...(names[NAMED_MAX_COUNT] ? ['…'] : [])];
   const text = `principals without limits can pin the whole cache and take all schedules: ${shown.join(', ')}`;
   const remedy =
-    'give them maxKept, maxJobs and maxSchedules in the access file, or set its defaults';
+    'give them maxKept, maxJobs and maxSchedules with `ringload access set`, or set the defaults of the access file';
   return [...lifted, note(TEAMS, text, remedy)];
 }

@@ -98,6 +98,19 @@ const NAME_ARGUMENT = {
   description: 'name of the principal: a user, team or program',
 } as const;
 
+const SECRET_OPTION: OptionSpec = {
+  flags: '--secret-file <file>',
+  description: "act as an admin by the cluster's secret, in place of a token",
+};
+
+const CREDENTIAL_OPTIONS: readonly OptionSpec[] = [
+  { flags: '--label <text>', description: 'what it is for' },
+  {
+    flags: '--expires <time>',
+    description: 'it ends after this time, such as 90d (default: never)',
+  },
+];
+
 const OPTIONS: readonly OptionSpec[] = [
   {
     flags: '--role <role>',
@@ -131,62 +144,62 @@ const OPTIONS: readonly OptionSpec[] = [
   { flags: '--max-schedules <count>', description: 'maximum number of schedules; or none' },
   {
     flags: '--file <file>',
-    description: 'access file to change or create (also: RINGLOAD_ACCESS_FILE)',
+    description:
+      'change or create this access file, in place of the cluster (also: RINGLOAD_ACCESS_FILE)',
   },
+  SECRET_OPTION,
 ];
 
-/** Commands for the access file, which holds the principals of a cluster. */
+/** Commands for the principals, which live in the cluster or in an access file. */
 export const access: CommandSpec = {
   name: 'access',
-  summary: 'give users and teams access to the cluster: token, key, set',
+  summary: 'give users and teams access to the cluster: token, key, set, list, revoke',
   examples: [
-    { line: 'access token ops --role admin --file access.yaml', does: 'for REST and this program' },
-    { line: 'access key trainer --role load --file access.yaml', does: 'for S3 clients' },
+    { line: 'access token ops --role admin', does: 'for REST and this program' },
+    { line: 'access key trainer --role load', does: 'for S3 clients' },
   ],
   subcommands: [
     {
       name: 'token',
-      summary: 'make a token for REST, print it, and add its hash to the access file',
+      summary: 'make a token for REST, and print it',
       examples: [
-        { line: 'access token ops --role admin --file access.yaml', does: 'a new principal' },
-        { line: 'access token ops --file access.yaml', does: 'one more token for it' },
+        { line: 'access token ops --role admin --secret-file secret', does: 'the first admin' },
+        { line: 'access token ops --label ci --expires 90d', does: 'one more token for it' },
+        { line: 'access token ops --role admin --file access.yaml', does: 'in an access file' },
         {
-          line: 'access token ann --read s3://data/train --load s3://data/ann --file access.yaml',
+          line: 'access token ann --read s3://data/train --load s3://data/ann',
           does: 'a role for each path',
         },
       ],
       arguments: [NAME_ARGUMENT],
-      options: OPTIONS,
-      local: true,
+      options: [...OPTIONS, ...CREDENTIAL_OPTIONS],
       run: async (context, input) =>
         (await import('../commands/cluster/access.ts')).runAccessToken(context, input),
     },
     {
       name: 'key',
-      summary: 'make a key pair for S3 clients, print it, and add it to the access file',
+      summary: 'make a key pair for S3 clients, and print it',
       examples: [
         {
-          line: 'access key trainer --role load --path s3://data/train --file access.yaml',
+          line: 'access key trainer --role load --path s3://data/train',
           does: 'for one path',
         },
       ],
       arguments: [NAME_ARGUMENT],
-      options: OPTIONS,
-      local: true,
+      options: [...OPTIONS, ...CREDENTIAL_OPTIONS],
       run: async (context, input) =>
         (await import('../commands/cluster/access.ts')).runAccessKey(context, input),
     },
     {
       name: 'set',
-      summary:
-        'replace the roles and paths of a principal in the access file, or change its limits',
+      summary: 'replace the roles and paths of a principal, or change its limits',
       examples: [
         {
-          line: 'access set ann --read s3://data/train --load s3://data/ann --file access.yaml',
+          line: 'access set ann --read s3://data/train --load s3://data/ann',
           does: 'only these roles and paths',
         },
-        { line: 'access set ann --role read --file access.yaml', does: 'on the paths that it has' },
-        { line: 'access set ann --max-kept 2TiB --file access.yaml', does: 'its roles stay' },
+        { line: 'access set ann --role read', does: 'on the paths that it has' },
+        { line: 'access set ann --max-kept 2TiB', does: 'its roles stay' },
       ],
       arguments: [NAME_ARGUMENT],
       options: [
@@ -196,9 +209,34 @@ export const access: CommandSpec = {
           description: '--role holds on all paths, not only on those that it has',
         },
       ],
-      local: true,
       run: async (context, input) =>
         (await import('../commands/cluster/access.ts')).runAccessSet(context, input),
+    },
+    {
+      name: 'list',
+      summary: 'list the users, with their roles, limits, tokens and key pairs',
+      examples: [{ line: 'access list', does: 'shows no secret' }],
+      options: [SECRET_OPTION],
+      run: async (context, input) =>
+        (await import('../commands/cluster/users.ts')).runAccessList(context, input),
+    },
+    {
+      name: 'revoke',
+      summary: 'end a token or a key pair of a user of the cluster, or remove the user',
+      examples: [
+        { line: 'access revoke ann 3f9c01b27a44', does: 'one token, by its id' },
+        { line: 'access revoke ann --all', does: 'its schedules stop too' },
+      ],
+      arguments: [
+        NAME_ARGUMENT,
+        { name: '[id]', description: "as 'ringload access list' shows it" },
+      ],
+      options: [
+        { flags: '--all', description: 'remove the user, with all its tokens and key pairs' },
+        SECRET_OPTION,
+      ],
+      run: async (context, input) =>
+        (await import('../commands/cluster/users.ts')).runAccessRevoke(context, input),
     },
   ],
 };

@@ -70,6 +70,9 @@ export const OWN_MODELS_FORMAT = 13;
 /** The first format with planned restarts. */
 const RESTARTS_FORMAT = 13;
 
+/** The first format with users. */
+const USERS_FORMAT = 13;
+
 /** Whether passes and snapshots share the records of unchanged files, and members tell of their losses. */
 export function sharesRecords({ format }: Pick<State, 'format'>): boolean {
   return format >= SHARED_RECORDS_FORMAT;
@@ -93,6 +96,10 @@ export function knowsDataSets({ format }: Pick<State, 'format'>): boolean {
 /** The kinds of commands that the previous release does not know. */
 const FORMAT_OF_KIND: Partial<Record<Command['kind'], number>> = {
   'member.plan': RESTARTS_FORMAT,
+  'user.add': USERS_FORMAT,
+  'user.set': USERS_FORMAT,
+  'user.revoke': USERS_FORMAT,
+  'user.seal': USERS_FORMAT,
   'mount.time': TIMED_FORMAT,
   'snapshot.promote': STAGES_FORMAT,
 };

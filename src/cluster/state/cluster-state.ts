@@ -4,6 +4,7 @@
  * States are immutable: `apply` returns a new one, so a reader may keep the state that it has. Equal
  * states are serialised to equal bytes on every peer.
  */
+import type { UserRecord } from './records/user-record.ts';
 import type { TimedStores } from '../../stores/timed-versions.ts';
 import { RingloadError, toWireError, type ErrorCode } from '../../base/errors.ts';
 import { epoch, type ClusterId, type Epoch, type JobId, type PeerId } from '../../base/ids.ts';
@@ -76,6 +77,8 @@ export interface ClusterState extends SnapshotState, PinState {
   readonly sparedPins?: SparedPins;
   /** Absent until a store has kept an ETag for other bytes. */
   readonly timedStores?: TimedStores;
+  /** Absent until the first one is made. */
+  readonly users?: readonly UserRecord[];
   /** Training jobs. Absent until the first one starts. */
   readonly namedJobs?: readonly NamedJob[];
 }
@@ -163,6 +166,7 @@ export function serializeState(state: ClusterState): string {
     ...(state.guests && { guests: state.guests }),
     ...(state.sparedPins && { sparedPins: state.sparedPins }),
     ...(state.timedStores && { timedStores: state.timedStores }),
+    ...(state.users && { users: state.users }),
     ...(state.namedJobs && { namedJobs: state.namedJobs }),
     ...(state.lastRun > 0 && { lastRun: state.lastRun }),
     ...(state.lastSnapshot > 0 && {
@@ -200,6 +204,7 @@ export function parseState(serialized: string): ClusterState {
     guests?: GuestState;
     sparedPins?: SparedPins;
     timedStores?: TimedStores;
+    users?: UserRecord[];
     namedJobs?: NamedJob[];
     pins?: PinState['pins'];
     claims?: PinState['claims'];
@@ -233,6 +238,7 @@ export function parseState(serialized: string): ClusterState {
     ...(raw.guests && { guests: raw.guests }),
     ...(raw.sparedPins && { sparedPins: raw.sparedPins }),
     ...(raw.timedStores && { timedStores: raw.timedStores }),
+    ...(raw.users && { users: raw.users }),
     ...(raw.namedJobs && { namedJobs: raw.namedJobs }),
     pins: raw.pins ?? [],
     claims: raw.claims ?? [],

@@ -3,6 +3,7 @@
  * not know, because its state would differ from the others if it skipped the entry: CONTRIBUTING.md
  * tells how to add a kind.
  */
+import type { CredentialRecord, UserRecord, UserRights } from './records/user-record.ts';
 import type { WireError } from '../../base/errors.ts';
 import type { ClusterId, JobId, PeerId, Term } from '../../base/ids.ts';
 import type { RuleChanges } from '../../base/model/path-rule.ts';
@@ -355,6 +356,19 @@ type Change =
       readonly atMs: number;
     }
   | { readonly kind: 'mount.add'; readonly mount: MountRecord }
+  | {
+      readonly kind: 'user.add';
+      readonly user: Omit<UserRecord, 'credentials'>;
+      readonly credential: CredentialRecord;
+    }
+  /** The other limits stay. */
+  | {
+      readonly kind: 'user.set';
+      readonly user: Pick<UserRecord, 'name' | 'limits'> & { readonly rights?: UserRights };
+    }
+  | { readonly kind: 'user.revoke'; readonly name: string; readonly id?: string }
+  /** The seals of key pairs, by their ids. */
+  | { readonly kind: 'user.seal'; readonly keys: readonly (readonly [string, readonly string[]])[] }
   /** The store has kept an ETag for other bytes, in a file of that time: see `stores/timed-versions.ts`. */
   | { readonly kind: 'mount.time'; readonly path: string; readonly fromMs: number }
   | { readonly kind: 'mount.set'; readonly path: string; readonly changes: MountChanges }

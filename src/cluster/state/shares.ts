@@ -1,8 +1,8 @@
 /**
  * The shares of principals in what a cluster has only so much of: holds, roots, schedules, rules, jobs and
  * frees. Each limit of the cluster refuses only a principal that has its share already. So nobody can use
- * one up for the others, and who is alone can use all of it. The state stays bounded, because only the
- * access file makes principals.
+ * one up for the others, and who is alone can use all of it. The state stays bounded, because only
+ * admins make principals.
  *
  * Before `SHARES_FORMAT` there are no shares, and the maker of the oldest snapshot may roll back. Jobs,
  * schedules and pins of a release before 0.3.0 have no principal.
@@ -21,7 +21,7 @@ export function hasShare({ format }: State, owner: string | undefined): owner is
   return format >= SHARES_FORMAT && isPrincipal(owner);
 }
 
-/** False for what was made without an access file. */
+/** False for what was made without a token. */
 export function isPrincipal(owner: string | undefined): owner is string {
   return owner !== undefined && owner !== '' && owner !== ANYONE_NAME;
 }

@@ -19,6 +19,7 @@ import type { ScheduleService } from '../../services/schedule-service.ts';
 import type { SetupService } from '../../services/setup/setup-service.ts';
 import type { NamedJobService } from '../../services/snapshots/named-job-service.ts';
 import type { SnapshotService } from '../../services/snapshots/snapshot-service.ts';
+import type { UserService } from '../../services/user-service.ts';
 import type { UsageService } from '../../services/usage-service.ts';
 import type { AuditEntry } from '../../base/model/reports/audit.ts';
 import type { Principal } from '../../read/rights/principal.ts';
@@ -71,6 +72,7 @@ export interface HttpServices {
   readonly bench: Calls<BenchService>;
   readonly support: Calls<SupportService>;
   readonly mounts: Omit<Calls<MountService>, 'change'>;
+  readonly users: Omit<Calls<UserService>, 'keepSealed'>;
   readonly setup: Calls<SetupService>;
   readonly resolveLinks: ResolveLinks;
   /** The path in a store for `/bucket/key` of the S3 port; undefined without such a bucket. */

@@ -20,7 +20,7 @@ export function openAccess({
   if (isRestOpen({ config, secrets })) {
     const remedy =
       config.access.anonymousRole === 'none'
-        ? 'Set access.file'
+        ? 'Give clients tokens, and remove cluster.insecure'
         : 'Give clients tokens, and remove access.anonymousRole';
     const address = hostAndPort(host, restPort);
     logger.warn(`REST is open: everybody who reaches it may do everything. ${remedy}`, { address });

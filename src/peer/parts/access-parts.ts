@@ -1,4 +1,6 @@
 /** Connects the access file and the settings with the ports: who may use each. */
+import { isSecretToken, secretHolderOf } from '../../auth/credentials.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { AccessList } from '../../auth/access-list.ts';
 import type { LoadedConfig } from '../../admin/config/load.ts';
 import { isLoopback, ownNames, tokenlessOf, unsignedOf } from '../../admin/config/trust.ts';
@@ -11,6 +13,7 @@ import type { Wiring } from './cluster/cluster-parts.ts';
 export function restCallers(
   { config, secrets }: Pick<LoadedConfig, 'config' | 'secrets'>,
   watch: Pick<AccessWatch, 'list'>,
+  clock: Clock,
 ): Callers {
   const { access, cluster } = config;
   const { clusterSecrets } = secrets;
@@ -22,7 +25,10 @@ export function restCallers(
     },
     tokenless: tokenlessOf({ config, secrets }),
     guardsMetrics: access.metrics === 'token',
-    find: (token) => watch.list?.ofToken(token),
+    find: (token) =>
+      isSecretToken(token)
+        ? secretHolderOf(token, clusterSecrets, clock.wallMs())
+        : watch.list?.ofToken(token),
     findSigner: (id) => watch.list?.signerOf(id, accepted),
   };
 }

@@ -37,7 +37,7 @@ export function restRoutesOf(context: Context, socket: LocalSocket | undefined):
       version: platform.version,
       hosts: ownNames(settings.config),
       repositories,
-      callers: restCallers(settings, access),
+      callers: restCallers(settings, access, platform.clock),
       onExchange: (exchange) => {
         metrics.httpRequest(exchange);
         if (exchange.status === 401 && exchange.route.startsWith('/v1/files'))

@@ -85,7 +85,7 @@ export interface OthersNews extends Mounts {
   readonly token: string | undefined;
   /** In which the owners are right, see `SharedRecords`. */
   readonly view: string;
-  /** Who may ask; `number` counts the changes of the access file. */
+  /** Who may ask; `number` counts the changes of the principals. */
   readonly clients?: Clients;
   /** Only in the first news that a thread gets. */
   readonly usagePaths?: UsagePathList;

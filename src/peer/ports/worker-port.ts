@@ -48,7 +48,7 @@ export async function openWorkerPort(context: Context): Promise<string | undefin
     worker: doors,
     version: context.wiring.platform.version,
     hosts: ownNames(settings.config),
-    callers: restCallers(settings, context.wiring.access),
+    callers: restCallers(settings, context.wiring.access, context.wiring.platform.clock),
     onExchange: (exchange) => {
       metrics.httpRequest(exchange);
     },

@@ -196,12 +196,11 @@ export class SnapshotService {
     await this.#step(attempt, { kind: 'snapshot.promote', ...promotion });
   }
 
-  /** @throws invalid_argument unless this peer's access file lets that principal load the directory */
+  /** @throws invalid_argument unless that principal may load the directory */
   async handOver(root: string, to: string, attempt = NO_CLIENT): Promise<void> {
     const { principals, proposer, clock } = this.#options;
     const principal = principals().find(({ name }) => name === to);
-    if (!principal)
-      throw invalidArgument(`the access file of this peer has no principal ${quoted(to)}`);
+    if (!principal) throw invalidArgument(`this peer knows no principal ${quoted(to)}`);
     if (!mayUse(asLoader(principal), root))
       throw invalidArgument(`${to} lacks the role load on ${root}: 'ringload access set' gives it`);
     await attempt.commit(proposer, { kind: 'snapshot.handOver', root, to, atMs: clock.wallMs() });

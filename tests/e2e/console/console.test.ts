@@ -484,6 +484,48 @@ further('console: a fault that only a probe of doctor finds is on the first page
   await fault.waitFor({ state: 'detached' });
 });
 
+declare(
+  'console: an admin makes a token, changes its roles and revokes it, and others see no users',
+  async (t) => {
+    const { url } = stage.cluster.peers[0]!.api;
+    const page = await enter(url);
+    page.on('dialog', (dialog) => void dialog.accept());
+    await page.getByRole('link', { name: 'Users' }).click();
+    const form = page.getByRole('form', { name: 'Give access' });
+    await form.getByLabel('User', { exact: true }).fill('carl');
+    await form.getByLabel('Paths to read').fill('s3://origin/a\ns3://origin/b');
+    await form.getByLabel('Label').fill('<b>laptop');
+    await form.getByRole('button', { name: 'Make a token' }).click();
+    const token = await form.getByRole('status').locator('code').innerText();
+    const whoami = () =>
+      fetch(`${url}/v1/whoami`, { headers: { authorization: `Bearer ${token}` } });
+    t.like(await (await whoami()).json(), {
+      name: 'carl',
+      paths: ['s3://origin/a', 's3://origin/b'],
+    });
+
+    const card = page.getByRole('region', { name: 'carl' });
+    await card.getByText('<b>laptop').waitFor();
+    await card.getByRole('button', { name: 'Change' }).click();
+    await form.getByLabel('Role on all paths').selectOption('load');
+    await form.getByRole('button', { name: 'Set roles and limits' }).click();
+    await card.getByText('load on all paths').waitFor();
+    await card.getByRole('button', { name: 'Revoke' }).click();
+    await card.getByText('<b>laptop').waitFor({ state: 'detached' });
+    t.is((await whoami()).status, 401);
+    await card.getByRole('button', { name: 'Remove user' }).click();
+    await card.waitFor({ state: 'detached' });
+
+    await form.getByLabel('User', { exact: true }).fill('dora');
+    await form.getByLabel('Paths to read').fill('s3://origin/a');
+    await form.getByRole('button', { name: 'Make a token' }).click();
+    await page.getByRole('region', { name: 'dora' }).waitFor();
+    const other = await enter(url, await form.getByRole('status').locator('code').innerText());
+    await other.getByRole('button', { name: 'dora' }).waitFor();
+    t.is(await other.getByRole('link', { name: 'Users' }).count(), 0);
+  },
+);
+
 declare('console: names stay text, and nothing leaves the page', async (t) => {
   const name = '<img src=x onerror=alert(1)>';
   stage.origin.objects.put(`markup/${name}/<b>bold`, 10);

@@ -107,7 +107,7 @@ requires(missing)('image: the commands of the manual start a closed peer', async
   await chown(volume, uid, gid);
   const refused = await image.start(volume, ['serve', '--advertise-host', 'localhost']);
   t.not((await refused.child.exited).code, 0);
-  t.regex(refused.child.logs(), /no cluster secret and there is no access file/);
+  t.regex(refused.child.logs(), /there is no cluster secret/);
 
   // The stand-in for Docker prints what follows the name of the image.
   const docker = `docker() {

@@ -68,7 +68,7 @@ Every peer answers every request on its REST port (19999 unless \`peer.restPort\
 - A peer that has just woken from a pause [refuses changes](../behaviour.md#abandoned-changes) with 503. Send them again.
 - A request may name its cluster in \`X-Ringload-Cluster\`. A peer of another cluster, which may have got the address of a former member, then answers 421.
 - A peer works on a few large requests at once: listings, statuses of jobs, streams. Others wait up to 5 s for their turn, and are then answered with 503 and \`Retry-After\`.
-- Once there is an access file, a request needs \`Authorization: Bearer TOKEN\` of a principal with the role of the route, or a greater one: [Access and teams](../access.md#roles).`;
+- On a network, a request needs \`Authorization: Bearer TOKEN\` of a principal with the role of the route, or a greater one: [Access and teams](../access.md#roles).`;
 
 /** The least role that the operation wants. */
 function roleOf({ security }: Operation): string {

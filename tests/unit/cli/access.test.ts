@@ -33,12 +33,6 @@ test('access: makes a file that a peer takes, and adds to it', async (t) => {
   });
 });
 
-test('access: without a file, the entry is shown beside the token', async (t) => {
-  const { stdout, stderr } = await runInside(['access', 'token', 'ops', '--role', 'read', '-q']);
-  t.regex(stdout, /^rl_[\w-]{43}\n$/);
-  t.regex(stderr, /^Add these lines.*\n- name: ops\n {2}role: read\n {2}tokens:\n {2}- sha256:/);
-});
-
 test('access: a file that others can read, or that is broken, stays as it is', async (t) => {
   await using folder = await tempFolder('access-command');
   const file = join(folder.path, 'access.yaml');

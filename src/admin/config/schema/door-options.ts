@@ -69,7 +69,8 @@ export const access = z.strictObject({
     description:
       'The access file, which lists the principals (users and teams) of the cluster: names, roles, paths, hashes of tokens, key pairs of S3 clients. Other users must have no access to it (mode 0600). With it, everybody needs a token or a key pair, root too. It is read again when it changes. docs/access.md describes it.',
     default: '',
-    defaultText: 'none: the peer serves only its own user and root, on its own host',
+    defaultText:
+      'none: the peer serves the users of the cluster, and on loopback also its own user and root',
     placeholder: 'path',
   }),
   anonymousRole: choice({
@@ -99,7 +100,7 @@ export const s3 = z.strictObject({
   }),
   host: text({
     description:
-      'Address of the S3 endpoint. An address other than loopback needs key pairs, an access file, `access.anonymousRole` or `cluster.insecure`.',
+      'Address of the S3 endpoint. An address other than loopback needs a cluster secret, key pairs, an access file, `access.anonymousRole` or `cluster.insecure`.',
     default: '',
     defaultText: 'the value of peer.host',
     placeholder: 'host',

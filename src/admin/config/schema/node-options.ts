@@ -49,7 +49,7 @@ export const peer = z.strictObject({
   }),
   host: text({
     description:
-      'Address to listen on. An address other than loopback needs a cluster secret, and `access.file` or `access.anonymousRole`. `cluster.insecure` waives both.',
+      'Address to listen on. An address other than loopback needs a cluster secret, unless `cluster.insecure` is set.',
     flag: 'host',
     default: '127.0.0.1',
     placeholder: 'host',

@@ -14,6 +14,7 @@ export const AUDIT_ACTIONS = [
   'recover',
   'placement',
   'snapshot',
+  'user',
 ] as const;
 export type AuditAction = (typeof AUDIT_ACTIONS)[number];
 

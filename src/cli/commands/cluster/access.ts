@@ -1,4 +1,4 @@
-/** `access token|key|set`: adds a token or a key pair to the access file, or changes rights in it. */
+/** `access token|key|set`: adds a token or a key pair, or changes rights: in an access file, or in the cluster. */
 import { randomBytes } from 'node:crypto';
 import { chmod, chown, realpath, rename, stat, writeFile } from 'node:fs/promises';
 import { hashOf } from '../../../auth/access-list.ts';
@@ -9,6 +9,8 @@ import {
   type Credential,
   type Stated,
 } from '../../../auth/edit-access-file.ts';
+import { newKeyPair, newToken } from '../../../auth/credentials.ts';
+import { addToCluster, setInCluster } from './users.ts';
 import { PATH_FIELDS, rightsText } from '../../../auth/rights.ts';
 import { ROLES } from '../../../read/rights/principal.ts';
 import { invalidArgument, RingloadError, toRingloadError } from '../../../base/errors.ts';
@@ -18,28 +20,30 @@ import { printable, systemWords } from '../../text/format.ts';
 import type { CommandInput } from '../../input.ts';
 import { LIMIT_NAMES, parseLimit } from '../../../base/model/principal-limits.ts';
 
-const TOKEN_BYTES = 32;
-const KEY_ID_BYTES = 9;
-const KEY_SECRET_BYTES = 30;
-
 export async function runAccessToken(context: CliContext, input: CommandInput): Promise<number> {
-  const token = `rl_${randomBytes(TOKEN_BYTES).toString('base64url')}`;
-  const item = `sha256:${hashOf(token)}`;
-  const entry = await add(context, input, { field: 'tokens', item });
-  const name = input.argument(0);
-  await context.print({ name, token, ...entry }, () => [token]);
+  const [stated, file] = [statedIn(input), fileOf(context, input)];
+  if (file === '') {
+    const made = await addToCluster(context, input, stated, 'token');
+    await context.print(made, () => [made.token ?? '']);
+    return 0;
+  }
+  const token = newToken(randomBytes);
+  await add(context, file, { ...stated, field: 'tokens', item: `sha256:${hashOf(token)}` });
+  await context.print({ name: stated.name, token, file }, () => [token]);
   return 0;
 }
 
 export async function runAccessKey(context: CliContext, input: CommandInput): Promise<number> {
-  const accessKeyId = `RL${randomBytes(KEY_ID_BYTES).toString('hex').toUpperCase()}`;
-  const secretAccessKey = randomBytes(KEY_SECRET_BYTES).toString('base64url');
-  const item = `${accessKeyId}:${secretAccessKey}`;
-  const entry = await add(context, input, { field: 'keys', item });
-  const name = input.argument(0);
-  await context.print({ name, accessKeyId, secretAccessKey, ...entry }, () => [
-    `AWS_ACCESS_KEY_ID=${accessKeyId}`,
-    `AWS_SECRET_ACCESS_KEY=${secretAccessKey}`,
+  const [stated, file] = [statedIn(input), fileOf(context, input)];
+  const made = file === '' ? await addToCluster(context, input, stated, 'key') : undefined;
+  const { id, secret } = made
+    ? { id: made.id, secret: made.secretAccessKey ?? '' }
+    : newKeyPair(randomBytes);
+  if (!made) await add(context, file, { ...stated, field: 'keys', item: `${id}:${secret}` });
+  const pair = { name: stated.name, accessKeyId: id, secretAccessKey: secret };
+  await context.print({ ...pair, ...(made ?? { file }) }, () => [
+    `AWS_ACCESS_KEY_ID=${id}`,
+    `AWS_SECRET_ACCESS_KEY=${secret}`,
   ]);
   return 0;
 }
@@ -48,11 +52,11 @@ export async function runAccessSet(context: CliContext, input: CommandInput): Pr
   const stated = statedIn(input);
   const { name, rights, limits = {} } = stated;
   const [file, hasAllPaths] = [fileOf(context, input), input.flag('allPaths')];
-  if (file === '') throw invalidArgument('--file is missing: the access file to change');
   if (hasAllPaths && (rights.role === undefined || rights.paths))
     throw invalidArgument('--all-paths needs --role, and does not go with --path');
   if (Object.keys({ ...rights, ...limits }).length === 0)
     throw invalidArgument('nothing to set: give --role, --path, --read, --load or a limit');
+  if (file === '') return setInCluster(context, input, stated);
   const bytes = await readPrivateFile(file, '--file');
   const { text, before, after } = withRights(bytes, file, stated, hasAllPaths);
   await replace(file, text, false);
@@ -65,31 +69,21 @@ export async function runAccessSet(context: CliContext, input: CommandInput): Pr
   return 0;
 }
 
+/** Empty: the command is for the cluster. */
 function fileOf(context: CliContext, input: CommandInput): string {
-  return input.text('file') ?? context.env['RINGLOAD_ACCESS_FILE'] ?? '';
+  const file = input.text('file') ?? context.env['RINGLOAD_ACCESS_FILE'] ?? '';
+  const flag = ['label', 'expires', 'secretFile'].find((name) => input.text(name) !== undefined);
+  if (file === '' || flag === undefined) return file;
+  throw invalidArgument(
+    `--${flag.replace('File', '-file')} is for the users of the cluster, and not for the access file ${file}`,
+  );
 }
 
-/**
- * Adds the credential to the access file. Without a file, shows the lines for it: on stderr, so that
- * stdout has only the secret.
- */
-async function add(
-  context: CliContext,
-  input: CommandInput,
-  made: Pick<Credential, 'field' | 'item'>,
-): Promise<{ readonly file?: string; readonly entry?: string }> {
-  const credential = { ...statedIn(input), ...made };
-  const file = fileOf(context, input);
-  if (file === '') {
-    const entry = withCredential(new Uint8Array(), 'the access file', credential);
-    if (!context.json) context.terminal.error(`Add these lines to the access file:\n${entry}`);
-    return { entry };
-  }
+async function add(context: CliContext, file: string, credential: Credential): Promise<void> {
   const isNew = !(await exists(file));
   const before = isNew ? new Uint8Array() : await readPrivateFile(file, '--file');
   await replace(file, withCredential(before, file, credential), isNew);
   context.terminal.message(`${isNew ? 'created' : 'changed'} ${file}`);
-  return { file };
 }
 
 function statedIn(input: CommandInput): Stated {

@@ -128,7 +128,7 @@ function bounded(all: readonly PathRecord[]): readonly PathRecord[] {
       .map((record) => ({ record, worth: worthOf(record) }))
       .sort((a, b) => a.worth - b.worth);
     const [, , third] = sorted;
-    // Only the access file makes principals, so two records for each are bounded too.
+    // Only admins make principals, so two records for each are bounded too.
     if (!third) break;
     // Loads of about the same size go together, so that not each load that ends needs a merge.
     const smallest = sorted

@@ -2,6 +2,7 @@
  * `apply(state, command)` gives the next state. It handles every kind of command, and the same command
  * on the same state gives the same bytes on every peer.
  */
+import { addCredential, reseal, revoke, setUser } from './apply-user.ts';
 import { planRestarts } from '../planned-restarts.ts';
 import { invariant, unreachable } from '../../../base/invariant.ts';
 import { withChanges } from './apply-change.ts';
@@ -111,6 +112,14 @@ function applyKind(state: ClusterState, command: Command): Applied {
       return judge(state, command);
     case 'member.slow':
       return markSlow(state, command);
+    case 'user.add':
+      return addCredential(state, command);
+    case 'user.set':
+      return setUser(state, command);
+    case 'user.revoke':
+      return revoke(state, command);
+    case 'user.seal':
+      return reseal(state, command);
     case 'member.plan':
       return planRestarts(state, command);
     case 'member.drain':

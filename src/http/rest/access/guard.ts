@@ -10,6 +10,7 @@ import {
 import { RingloadError } from '../../../base/errors.ts';
 import { PermittedFiles } from '../../../read/engine/permitted-files.ts';
 import type { GrantSigner } from '../../../auth/access-list.ts';
+import { isSecretToken } from '../../../auth/credentials.ts';
 import { splitJobToken } from '../../../auth/job-credentials.ts';
 import { ONLY_OWN_USER, type Tokenless, tokenlessPrincipal } from '../../../auth/tokenless.ts';
 import { isOfOwnUser } from '../../../base/net/own-user.ts';
@@ -23,7 +24,7 @@ import type { HttpServices } from '../services.ts';
 
 /** Who may use a port. It may change at any time. */
 export interface Callers {
-  /** False: there is no access file, and a token counts for nothing. */
+  /** False: there are no principals, and a token counts for nothing. */
   readonly wantsTokens: boolean;
   readonly tokenless: Tokenless;
   /** Whether `/metrics` wants a token too. */
@@ -66,7 +67,8 @@ export function findCaller(callers: Callers, admit: Admit): HttpMiddleware {
   return async (ctx, next) => {
     const { isTokenless, token, snapshots } = presentedIn(ctx);
     const find = (): Principal | undefined => {
-      if (!callers.wantsTokens || isTokenless || isUnsignedGrant(token))
+      const isIgnored = !callers.wantsTokens && !isSecretToken(token);
+      if (isIgnored || isTokenless || isUnsignedGrant(token))
         return tokenlessPrincipal(callers.tokenless, isOfOwnUser(ctx.req.socket));
       return token === undefined ? undefined : callers.find(token);
     };
@@ -95,8 +97,14 @@ export function guard(ctx: HttpContext, route: Route, callers: Callers): void {
 }
 
 /** @throws as {@link requireRole}, and forbidden where no token could help */
-export function requireCaller(ctx: HttpContext, { wantsTokens }: Callers, role: Role): void {
-  if (!ctx.state.caller && !wantsTokens) throw new RingloadError('forbidden', ONLY_OWN_USER);
+export function requireCaller(
+  ctx: HttpContext,
+  { wantsTokens, tokenless }: Callers,
+  role: Role,
+): void {
+  const canHelp = (): boolean =>
+    wantsTokens || !tokenless.ownUser || isSecretToken(presentedIn(ctx).token);
+  if (!ctx.state.caller && !canHelp()) throw new RingloadError('forbidden', ONLY_OWN_USER);
   requireRole(ctx, role);
 }
 
@@ -108,7 +116,9 @@ export function requireRole(ctx: HttpContext, role: Role): void {
     ctx.set('WWW-Authenticate', isMissing ? CHALLENGE : `${CHALLENGE}, error="invalid_token"`);
     const message = isMissing
       ? 'this cluster wants a token: send Authorization: Bearer …, or set RINGLOAD_TOKEN'
-      : 'this peer does not know the token';
+      : isSecretToken(presentedIn(ctx).token)
+        ? 'this peer has another secret, or the clocks differ by over 15 minutes'
+        : 'this peer does not know the token';
     throw new RingloadError('unauthenticated', message);
   }
   if (includesRole(caller.role, role)) return;

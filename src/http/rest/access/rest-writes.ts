@@ -27,7 +27,7 @@ export function restWrites({
     const reachesS3 = isS3Public || isOverLoopback;
     if (!access.list && !(reachesS3 && authenticator.allowsUnsignedWrites)) {
       const message =
-        'this client may not write at the S3 port without a key pair, so it needs a token here: give the peers an access.file';
+        'this client may not write at the S3 port without a key pair, so it needs a token here: make one with `ringload access token`';
       throw new RingloadError('forbidden', message);
     }
     const outside = paths.find((path) => !isInBucket(stores, path));

@@ -18,6 +18,7 @@ import { HEALTH_ROUTES } from './health.ts';
 import { JOB_ROUTES } from './jobs.ts';
 import { LOCK_ROUTES } from './snapshots/lock-files.ts';
 import { REPOSITORY_ROUTES } from './repository.ts';
+import { USER_ROUTES } from './users.ts';
 import { SETUP_ROUTES } from './setup.ts';
 import { WRITE_ROUTES } from './writes.ts';
 import { SHOWN_ROUTES } from './snapshots/shown-snapshots.ts';
@@ -35,6 +36,7 @@ const KEY_MEANING = 'a repeat with this key gets the first result';
 export const API_ROUTES = [
   ...JOB_ROUTES,
   ...SETUP_ROUTES,
+  ...USER_ROUTES,
   ...SNAPSHOT_ROUTES,
   ...NAMED_JOB_ROUTES,
   ...SHOWN_ROUTES,
@@ -89,7 +91,7 @@ export function openApiDocument(version: string): Json {
           type: 'http',
           scheme: 'bearer',
           description:
-            'Required once the peer has principals (access.file). Each route states the lowest role that it needs: read, load or admin.',
+            'Required of all callers but the user that runs the peer, unless access.anonymousRole is set. Each route states the lowest role that it needs: read, load or admin.',
         },
       },
     },

@@ -85,7 +85,7 @@ const BATCH_ROUTE = '/v1/files/batch';
 const BATCH_BODY_MAX_BYTES = 1024 * 1024;
 
 export class ThreadDoors {
-  /** By the hash of their tokens. Undefined: there is no access file. */
+  /** By the hash of their tokens. Undefined: there are no principals. */
   principals: ReadonlyMap<string, Principal> | undefined = new Map();
   readonly #settings: DoorSettings;
   readonly #nowMs: () => number;

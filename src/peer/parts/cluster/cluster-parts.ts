@@ -1,4 +1,5 @@
 /** Connects this peer to its cluster, as a member or as a guest. */
+import type { ClusterUsers } from '../../../auth/cluster-users.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { sortedSet } from '../../../base/model/copies.ts';
 import { SecondCluster } from '../../../cluster/membership/entering/home-calls.ts';
@@ -7,7 +8,7 @@ import { CLUSTER_FORMAT } from '../../../cluster/state/cluster-format.ts';
 import type { Announcement } from '../../../cluster/state/records/member.ts';
 import type { ClusterParts } from '../../../coordination/cluster-parts.ts';
 import type { PeerConfig } from '../../peer-config.ts';
-import type { Platform, Access, OpenLinks } from '../../platform.ts';
+import type { Platform, OpenLinks } from '../../platform.ts';
 import type { LaterParts } from '../later-parts.ts';
 import type { LocalParts } from '../local-parts.ts';
 import { type ClusterBackend, type FormOptions, formCluster } from './form-cluster.ts';
@@ -28,7 +29,7 @@ export interface Wiring extends Pick<Platform, 'logger' | 'metrics' | 'closer'> 
   readonly settings: PeerConfig;
   readonly local: LocalParts;
   readonly later: LaterParts;
-  readonly access: Access;
+  readonly access: ClusterUsers;
   readonly cluster: JoinedCluster;
 }
 

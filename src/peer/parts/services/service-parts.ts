@@ -1,4 +1,5 @@
 /** Opens the services that the routes of REST call. */
+import { UserService } from '../../../services/user-service.ts';
 import { MountService } from '../../../admin/mounts/mount-service.ts';
 import { AppendRelay } from '../../../services/append-relay.ts';
 import { CacheService } from '../../../services/cache-service.ts';
@@ -138,6 +139,7 @@ export function openServices(context: Context): ServiceParts {
     }),
     bench: openBench(wiring, files, (path) => rules.freshnessOf(path) === 'skip'),
     mounts,
+    users: openUsers(context),
     setup: new SetupService({
       state: readState,
       clock,
@@ -179,6 +181,23 @@ export function openServices(context: Context): ServiceParts {
     revisions: loads.revisions,
     schedules,
   };
+}
+
+function openUsers({ wiring: { cluster, settings, local, access } }: Context): UserService {
+  const { state, calls, consensus, leader, proposer } = cluster;
+  const users = new UserService({
+    calls,
+    consensus,
+    leader,
+    proposer,
+    clock: local.clock,
+    state: () => state.current,
+    file: access.file,
+    secrets: settings.secrets.clusterSecrets,
+  });
+  state.onChange(() => users.keepSealed());
+  users.keepSealed();
+  return users;
 }
 
 /** Each change reaches the clients that follow changes, and the search for replaced versions. */

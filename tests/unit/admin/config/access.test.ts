@@ -36,6 +36,8 @@ test('config: who is served without a token, and without a signature', async (t)
     [{ accessAnonymousRole: 'read', insecure: true }, 'admin read admin read'],
     [{ s3Anonymous: 'refuse' }, 'admin - - -'],
     [allow, 'admin - admin read'],
+    [{ host: '10.0.0.1' }, '- - - -'],
+    [{ host: '10.0.0.1', accessAnonymousRole: 'read' }, 'admin read admin read'],
     [{ accessFile }, '- - - -'],
     [{ accessFile, insecure: true }, '- - - -'],
     [{ accessFile, ...allow }, '- - read read'],
@@ -43,7 +45,7 @@ test('config: who is served without a token, and without a signature', async (t)
     [{ accessFile: withKey, accessAnonymousRole: 'load' }, 'load load - -'],
     [{ accessFile: withKey, accessAnonymousRole: 'load', ...allow }, 'load load read read'],
   ] as const) {
-    const loaded = await load(t, { flags });
+    const loaded = await load(t, { flags, env });
     const roles = [tokenlessOf(loaded), unsignedOf(loaded)].flatMap((it) => [
       it.ownUser,
       it.others,
@@ -74,7 +76,7 @@ test('config: peers of other users may join only with the secret, or an explicit
 test('config: where the kernel names no caller, loopback needs what a network needs', async (t) => {
   const check = async (given: Parameters<typeof load>[1]) =>
     checkExposure(await load(t, given), () => false);
-  await t.throwsAsync(check({}), { message: /which user.*ringload access token.*--insecure/ });
+  await t.throwsAsync(check({}), { message: /which user.*openssl rand.*--insecure/ });
   await t.notThrowsAsync(check({ flags: { insecure: true } }));
   await t.notThrowsAsync(check({ flags: { accessFile: await accessFileOf(t) }, env }));
 });

@@ -258,13 +258,13 @@ test('config: a flag that is given twice, or without its value, is refused', asy
   t.regex(await refused(t, { flags: { insecure: 'maybe' } }), /cluster\.insecure.*true or false/);
 });
 
-test('config: other than loopback needs a secret and a rule for clients, or an explicit insecure', async (t) => {
+test('config: other than loopback needs a secret, or an explicit insecure', async (t) => {
   for (const host of ['10.0.0.1', 'example.org', '::2', '128.0.0.1', '127.evil.org']) {
     t.regex(await refused(t, { flags: { host } }), /not loopback.*cluster\.secretFile/);
     await t.notThrowsAsync(load(t, { flags: { host, insecure: true } }));
     const env = { RINGLOAD_CLUSTER_SECRET: SECRET };
     const flags = { host, accessAnonymousRole: 'read' };
-    t.regex(await refused(t, { flags: { host }, env }), /ringload access token.*anonymousRole/);
+    await t.notThrowsAsync(load(t, { flags: { host }, env }));
     t.regex(await refused(t, { flags }), /openssl rand/);
     await t.notThrowsAsync(load(t, { flags, env }));
   }

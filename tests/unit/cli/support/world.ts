@@ -4,6 +4,7 @@
  */
 import { Readable } from 'node:stream';
 import { FAKE_READERS } from '../../http/rest/fake-readers.ts';
+import { FAKE_USERS } from '../../http/rest/fake-users.ts';
 import type { ByteRange } from '../../../../src/base/http/byte-range.ts';
 import type { OpenRange } from '../../../../src/read/engine/door.ts';
 import { ReplicatedState } from '../../../../src/cluster/membership/consensus/replicated-state.ts';
@@ -176,6 +177,7 @@ export class World {
       repositoryAt: () => Promise.resolve(undefined),
       schedules: fakeSchedules(),
       snapshots: { ...NO_SNAPSHOTS, list: async () => ({ snapshots: [], stale: this.stale }) },
+      users: FAKE_USERS,
       setup: {
         ...FAKE_SETUP,
         export: async () => ({ ...(await FAKE_SETUP.export()), stale: this.stale }),

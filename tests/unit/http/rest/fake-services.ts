@@ -40,6 +40,7 @@ import { FAKE_BENCH, fakeDoctor, fakeSupport } from './fake-doctor.ts';
 import { fakeHistory } from './fake-history.ts';
 import { FakeCache } from './fake-cache.ts';
 import { type FakeMounts, fakeMounts } from './fake-mounts.ts';
+import { FAKE_USERS } from './fake-users.ts';
 import { FAKE_SETUP, fakeSchedules, NO_NAMED_JOBS, NO_SNAPSHOTS } from './fake-setup.ts';
 import { systemClock } from '../../../../src/peer/system.ts';
 import { leaveFilesToThread } from '../../../support/threads.ts';
@@ -344,6 +345,7 @@ export function fakeServices(): FakeServices {
     snapshots: NO_SNAPSHOTS,
     namedJobs: NO_NAMED_JOBS,
     setup: FAKE_SETUP,
+    users: FAKE_USERS,
     plans: new FakePlans(),
     waits: new FakeWaits(() => jobs.jobs),
     files,

@@ -11,8 +11,12 @@ function peerWith(
 ): SignedGrants {
   const tokenHashes = tokens.map(hashOf);
   const list = new AccessList([{ name: 'reader', role: 'read', tokenHashes, keys: new Map() }]);
-  const config = { access: {}, cluster: { secretOptional } };
-  const callers = restCallers({ config, secrets: { clusterSecrets } } as never, { list });
+  const config = { access: {}, peer: { host: '127.0.0.1' }, cluster: { secretOptional } };
+  const callers = restCallers(
+    { config, secrets: { clusterSecrets } } as never,
+    { list },
+    systemClock,
+  );
   return new SignedGrants(callers, systemClock);
 }
 
