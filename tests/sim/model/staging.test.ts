@@ -60,7 +60,10 @@ test.serial(
       warning,
     });
     t.is(await load(scene, 3, staging('v3')), id);
-    t.deepEqual(await kept(scene), ['1', '2 current', '3 staged v3']);
+    await post(scene, 'tag', { tag: 'prod' });
+    t.regex((await scene.publish({ tag: 'prod', moveTag: true })).warning!, /not set the tag prod/);
+    t.deepEqual(await kept(scene), ['1', '2 current prod', '3 staged v3']);
+    await post(scene, 'untag', { tag: 'prod' });
     await t.throwsAsync(post(scene, 'rollback', { id: 'v3' }), { message: /is staged.*promote/ });
 
     for (const _ of [1, 2])

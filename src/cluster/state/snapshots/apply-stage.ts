@@ -42,7 +42,7 @@ export function tagObstacle(
     : tagLimitText(state, set, spec.owner ?? '');
 }
 
-/** Publishes or stages the files of a load that has SUCCEEDED, unless they are staged already, and tags them. */
+/** Publishes or stages the files of a load that has SUCCEEDED, and tags them. If it does neither, it tags nothing. */
 export function withFoundFiles(
   state: ClusterState,
   job: JobRecord,
@@ -56,16 +56,17 @@ export function withFoundFiles(
     const set = tag === undefined ? undefined : next.snapshots.get(root);
     return set?.current ? withSet(next, withTagOf(job, set, set.current)) : next;
   }
-  const { set, id } =
-    before && staged && !stage
-      ? { set: before, id: staged.id }
-      : withStaged(state, job, verdict, staged);
+  if (staged && !stage) return withStagedId(state, job, staged.id);
+  const { set, id } = withStaged(state, job, verdict, staged);
   const next = withSet(state, withTagOf(job, set, id));
   // If the tag names a publication with these files, it stays there, and nothing keeps the new snapshot.
-  if (!stagedWith(next.snapshots.get(root), verdict.listed)) return next;
-  const { departure, ...ended } = next.jobs.get(job.id) ?? job;
-  const noted = { ...ended, ...(stage && departure && { departure }), stagedId: id };
-  return { ...next, jobs: new Map(next.jobs).set(job.id, noted) };
+  return stagedWith(next.snapshots.get(root), verdict.listed) ? withStagedId(next, job, id) : next;
+}
+
+function withStagedId(state: ClusterState, job: JobRecord, stagedId: string): ClusterState {
+  const { departure, ...ended } = state.jobs.get(job.id) ?? job;
+  const noted = { ...ended, ...(job.spec.stage && departure && { departure }), stagedId };
+  return { ...state, jobs: new Map(state.jobs).set(job.id, noted) };
 }
 
 /** @param renewed the staged snapshot with the same files */

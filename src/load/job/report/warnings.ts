@@ -151,7 +151,8 @@ export function stagedFilesText(root: string, id: string): string {
 
 export function stagedFileWarnings({ spec, stagedId }: JobRecord): string[] {
   if (stagedId === undefined || spec.stage) return [];
-  return [`the load has published nothing: ${stagedFilesText(spec.path, stagedId)}`];
+  const ofTag = spec.tag === undefined ? '' : `, and has not set the tag ${spec.tag}`;
+  return [`the load has published nothing${ofTag}: ${stagedFilesText(spec.path, stagedId)}`];
 }
 
 export const LACK_OF_ROOM = 'for lack of peers or room';
