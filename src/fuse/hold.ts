@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { errorFields, invalidArgument, RingloadError, toRingloadError } from '../base/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
+import { isTagName, snapshotPlaceOf } from '../base/model/snapshots/snapshot-path.ts';
 import { RingloadClient } from '../client/client.ts';
 import { accessOf, type AccessSettings } from './access.ts';
 import type { Hold, FuseSettings } from './settings.ts';
@@ -29,9 +29,9 @@ export async function takeHold<Settings extends Pick<FuseSettings, 'path' | 'mou
   // A mount that ends late must not release the hold of the next one at its folder.
   const holder = `${hostname()}:${mountpoint.slice(-FOLDER_MAX_LENGTH)} (${randomUUID().slice(0, 8)})`;
   const { stale, guest } = await client.snapshots.list(path);
-  // A member may have missed a rollback. A guest is there to serve its copy without the members.
-  if (stale && id === 'current' && !guest) {
-    const message = `no leader confirms which snapshot of ${path} is current: try again, or name the id of one`;
+  // A member may have missed a rollback, or the move of a tag. A guest is there to serve its copy without the members.
+  if (stale && (id === 'current' || isTagName(id)) && !guest) {
+    const message = `no leader confirms which snapshot of ${path} is ${id}: try again, or name the id of one`;
     throw new RingloadError('no_leader', message);
   }
   // Without a leader, a renewal takes the hold.

@@ -120,10 +120,11 @@ export class JobHold {
     await Promise.allSettled(leaving);
   }
 
-  /** Before a start asks what is current, which alone would wait beyond `--start-timeout`. */
-  async untilConfirmed(path: string): Promise<void> {
+  /** Before a start asks what is current, or what a tag names, which alone would wait beyond `--start-timeout`. */
+  async untilConfirmed(path: string, tag?: string): Promise<void> {
     const { snapshots, stale, guest } = await this.#client.snapshots.list(path);
-    if (stale && !guest && snapshots.some(({ current }) => current)) await this.#untilLeader(path);
+    const mayHaveMoved = tag !== undefined || snapshots.some(({ current }) => current);
+    if (stale && !guest && mayHaveMoved) await this.#untilLeader(path);
   }
 
   /** A request for the hold would wait for it in silence. @throws deadline_exceeded */

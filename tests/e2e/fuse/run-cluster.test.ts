@@ -468,6 +468,7 @@ further(
       await runInside(['load', root, '--snapshot', '--replicas', '3'], { env });
     }
     await runInside(['snapshot', 'rollback', root], { env });
+    await runInside(['snapshot', 'tag', root, 'prod'], { env });
     const { id } = await current();
     await Promise.all(cluster.peers.map((peer) => peer.kill()));
     await lone.start();
@@ -479,11 +480,13 @@ further(
       return { code: (await job.exited).code, saw: SAW.exec(job.logs())?.[1], logs: job.logs() };
     };
     for (const flags of [[], ['--job', 'j']]) {
-      t.like(await run(root, ...flags), { code: 6, saw: undefined });
+      for (const load of [root, `${root},snapshot=prod`])
+        t.like(await run(load, ...flags), { code: 6, saw: undefined });
       t.like(await run(`${root},snapshot=${id}`, ...flags), { code: 0, saw: `[${id}] good` });
     }
-    const words = ['fuse', 'mount', root, site.at('mnt-b'), '--snapshot', 'current'];
-    t.regex((await runInside(words, { env })).stderr, /no leader confirms which snapshot/);
+    const words = ['fuse', 'mount', root, site.at('mnt-b'), '--snapshot'];
+    for (const name of ['current', 'prod'])
+      t.regex((await runInside([...words, name], { env })).stderr, /no leader confirms which/);
   },
 );
 

@@ -1,7 +1,7 @@
 /** What `run --cluster` does in the cluster: it chooses the snapshot of each path, and holds it while the job runs. */
 import { invalidArgument, RingloadError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/logger.ts';
-import { snapshotPathOf } from '../../../base/model/snapshots/snapshot-path.ts';
+import { isTagName, snapshotPathOf } from '../../../base/model/snapshots/snapshot-path.ts';
 import { shell } from '../../../base/text/shell.ts';
 import { RingloadClient, type SubmitRequest } from '../../../client/client.ts';
 import type { ClientOptions } from '../../../client/peer-caller.ts';
@@ -156,6 +156,7 @@ export class StandingCluster implements Peers {
     }
     if (snapshot === NO_SNAPSHOT) return this.#withoutSnapshot(path);
     if (snapshot !== undefined && snapshot !== 'current') {
+      if (isTagName(snapshot)) await this.#jobHold.untilConfirmed(path, snapshot);
       const id = await this.#idOf(path, snapshot);
       await this.#named?.requireSame(path, id);
       return (await this.#named?.takeNamed(path, snapshot)) ?? id;
