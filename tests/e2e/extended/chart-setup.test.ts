@@ -210,7 +210,10 @@ requires(missing)('chart: with zones, a peer gets the zone of its pod', async (t
   const manifests = await rendered('--set', 'zones.enabled=true');
   await writeFile(join(folder.path, 'all.yaml'), manifests);
   await t.notThrowsAsync(run(VALIDATE, ['--strict', join(folder.path, 'all.yaml')]));
-  t.regex(manifests, /RINGLOAD_PEER_ZONE\n.*metadata\.labels\['topology\.kubernetes\.io\/zone'\]/);
+  t.regex(
+    manifests,
+    /RINGLOAD_PEER_ZONE\s+valueFrom:\s+fieldRef:\s+fieldPath: metadata\.labels\['topology\.kubernetes\.io\/zone'\]/,
+  );
   t.notRegex(await rendered(), /RINGLOAD_PEER_ZONE/);
 });
 
