@@ -5,13 +5,12 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { invalidArgument } from '../../base/errors.ts';
 import { MIB } from '../../base/units.ts';
 import { isAtOrBelow, parsePath } from '../../stores/path.ts';
-import { placeOf as hubPlaceOf } from '../../stores/hub/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 import type { SubmitRequest } from '../../client/client.ts';
 import { parseOwnLoad } from '../commands/loads/load-request.ts';
 import { parseTimeoutMs } from '../context.ts';
 import { CommandInput } from '../input.ts';
-import { isOfHub } from '../text/reader-addresses.ts';
+import { hubNameOf, isOfHub } from '../text/reader-addresses.ts';
 import {
   checkClusterOptions,
   type ClusterPlan,
@@ -264,7 +263,7 @@ export function makesSnapshot({ load, locks }: Plan): boolean {
 /** The loaded paths that the job's own peers serve to the hub's clients. One of the hub keeps its name. */
 export function ownRepositoriesOf({ hasHub, load }: Plan): string[] {
   const paths = hasHub ? (load.paths ?? [load.path ?? []].flat()) : [];
-  const ofHub = paths.flatMap((path) => hubPlaceOf(path)?.name ?? []);
+  const ofHub = paths.flatMap((path) => hubNameOf(path) ?? []);
   return paths.filter((path) => !isOfHub(path) && !ofHub.some((name) => path.endsWith(`/${name}`)));
 }
 

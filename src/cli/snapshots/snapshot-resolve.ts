@@ -2,12 +2,11 @@
 import { invalidArgument, RingloadError } from '../../base/errors.ts';
 import { cited, shell } from '../../base/text/shell.ts';
 import type { RingloadClient } from '../../client/client.ts';
-import { HUB_INDEX_FILE, placeOf } from '../../stores/hub/kind.ts';
 import type { CliContext } from '../context.ts';
 import { type CommandInput, withoutSlash } from '../input.ts';
 import { requireCurrent } from '../partial.ts';
 import { printable } from '../text/format.ts';
-import { whyNoRepository } from '../text/reader-addresses.ts';
+import { hubIndexOf, whyNoRepository } from '../text/reader-addresses.ts';
 import { oneSnapshotArguments } from './snapshot-names.ts';
 
 export async function runSnapshotResolve(
@@ -42,8 +41,8 @@ async function commitOf(
   id: string,
   versionedPath: string,
 ): Promise<string> {
-  if (placeOf(path)?.root === path)
-    return (await client.stat(`${versionedPath}/${HUB_INDEX_FILE}`)).version;
+  const index = hubIndexOf(path);
+  if (index !== undefined) return (await client.stat(`${versionedPath}/${index}`)).version;
   const name = await client.repositories.nameOf(path);
   if (name === undefined) throw invalidArgument(`${whyNoRepository(path)}, so it has no commit`);
   return client.repositories.commitOf(name, id);

@@ -97,7 +97,7 @@ export const snapshot: CommandSpec = {
       examples: [
         { line: 'snapshot resolve s3://bucket/data paper', does: 'for an S3 client' },
         {
-          line: 'snapshot resolve s3://models/org/name prod --commit',
+          line: 'snapshot resolve s3://bucket/org/name prod --commit',
           does: "the revision for the hub's clients",
         },
       ],

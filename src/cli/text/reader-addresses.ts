@@ -1,6 +1,6 @@
 /** Where clients read what is cached. The end of a load and the console both show it. */
 import type { ClusterView, MemberView } from '../../contract/values.ts';
-import { HUB } from '../../stores/hub/kind.ts';
+import { HUB, HUB_INDEX_FILE, placeOf } from '../../stores/hub/kind.ts';
 import { kindOf } from '../../stores/table.ts';
 
 type Reached = Pick<MemberView, 'restEndpoint' | 'address'>;
@@ -27,6 +27,16 @@ export function hubEndpointOf(member: Reached): string {
 /** Whether the clients of Hugging Face read the path, at {@link hubEndpointOf}. */
 export function isOfHub(path: string): boolean {
   return kindOf(path) === HUB;
+}
+
+/** As the hub's clients ask for the path. Undefined: it is in no repository of the hub. */
+export function hubNameOf(path: string): string | undefined {
+  return placeOf(path)?.name;
+}
+
+/** The name of the file whose version is the commit. Undefined: the path is no repository of the hub. */
+export function hubIndexOf(path: string): string | undefined {
+  return placeOf(path)?.root === path ? HUB_INDEX_FILE : undefined;
 }
 
 /** For a directory to which a peer gives no name at {@link hubEndpointOf}. */
