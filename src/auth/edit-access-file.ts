@@ -91,7 +91,9 @@ export function rightsForCredential(
     throw invalidArgument(`name ${JSON.stringify(name)} must be ${NAME_RULE}`);
   if (known) checkSame(known, stated, where);
   else if (rights.role === undefined && !rights.read && !rights.load)
-    throw invalidArgument(`--role is missing: ${ROLES.join(', ')}`);
+    throw invalidArgument(
+      `--role is missing, because ${name} is new in ${where}: ${ROLES.join(', ')}`,
+    );
   return known ?? rightsOf(rights);
 }
 

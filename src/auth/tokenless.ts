@@ -9,7 +9,7 @@ export interface Tokenless {
 }
 
 export const ONLY_OWN_USER =
-  "this peer knows no users, so it serves only the user that runs it, and root: make a token with 'ringload access token', or set access.anonymousRole";
+  "this port serves only the user that runs the peer, and root: make a token or a key pair with 'ringload access', or set access.anonymousRole";
 
 const WITH_ROLE: Readonly<Record<Role, Principal>> = {
   read: { ...ANYONE, role: 'read' },

@@ -9,7 +9,11 @@ import { RingloadError } from '../base/errors.ts';
 import type { Command } from '../cluster/state/commands.ts';
 import type { ClusterState } from '../cluster/state/cluster-state.ts';
 import { presentIds } from '../cluster/state/records/member.ts';
-import type { CredentialRecord, UserRecord } from '../cluster/state/records/user-record.ts';
+import type {
+  CredentialRecord,
+  UserRecord,
+  UserRights,
+} from '../cluster/state/records/user-record.ts';
 import type { NewCredential, UserList, UserView } from '../contract/values.ts';
 import type { ClusterParts } from '../coordination/cluster-parts.ts';
 import { NO_CLIENT } from '../write/once/attempt.ts';
@@ -53,7 +57,7 @@ export class UserService {
   }
 
   /** A repeat makes another one, because no peer keeps what it has shown. @throws invalid_argument, conflict */
-  async add(request: CredentialRequest): Promise<NewCredential> {
+  async add(request: CredentialRequest): Promise<{ made: NewCredential; rights: UserRights }> {
     const { name, kind, label, lifetimeMs, limits = {} } = request;
     const known = await this.#userOf(name);
     const principal = known && { name, ...known.rights, limits: limitsIn(known.limits) };
@@ -74,7 +78,7 @@ export class UserService {
       },
       credential: { ...stored, ...about },
     });
-    return { name, id: stored.id, ...shown, ...about };
+    return { made: { name, id: stored.id, ...shown, ...about }, rights };
   }
 
   /** As `withRights` does for a file. @throws not_found, invalid_argument, conflict */

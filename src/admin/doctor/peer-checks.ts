@@ -1,4 +1,5 @@
 /** Checks that each peer makes of itself: whom it reaches, whom it is open to, and its limits. */
+import type { AccessList } from '../../auth/access-list.ts';
 import { connect } from 'node:net';
 import { availableParallelism } from 'node:os';
 import type { PeerId } from '../../base/ids.ts';
@@ -155,9 +156,10 @@ export function troubleAt(address: string): Promise<string | undefined> {
 
 const ACCESS = 'access';
 
-/** Tells which port of this peer is open to whom, from its configuration. */
+/** Tells which port of this peer is open to whom, from its configuration and the principals in force. */
 export function checkExposure(
   settings: Pick<LoadedConfig, 'config' | 'secrets'>,
+  list: AccessList | undefined,
 ): readonly CheckResult[] {
   const { config, secrets } = settings;
   const { peer, cluster, access, s3, worker, tls } = config;
@@ -170,7 +172,9 @@ export function checkExposure(
       ? 'give clients tokens, and remove cluster.insecure'
       : 'give clients tokens, and remove access.anonymousRole';
 
-  const clients = openingOf(peer.host, tokenless, 'a token');
+  const withToken =
+    list && tokenless.ownUser && !tokenless.others ? ', and to others with a token' : '';
+  const clients = openingOf(peer.host, tokenless, 'a token') + withToken;
   const rest = `REST is open to ${clients}`;
   add(tokenless.others === 'admin' ? note(ACCESS, rest, closing) : ok(ACCESS, rest));
 
@@ -185,7 +189,7 @@ export function checkExposure(
   }
 
   if (s3.enabled) {
-    const unsigned = unsignedOf(settings);
+    const unsigned = unsignedOf(settings, list);
     const text = `S3 is open to ${openingOf(s3.host, unsigned, 'a key pair')}`;
     const isByAllow = unsigned.others === 'read' && s3.anonymous === 'allow';
     const remedy = isByAllow ? 'remove s3.anonymous: allow, and give clients key pairs' : closing;

@@ -26,7 +26,6 @@ export function checkTeams(
   if (names.length === 0) return [...lifted, ok(TEAMS, 'all principals that load have limits')];
   const shown = [...names.slice(0, NAMED_MAX_COUNT), ...(names[NAMED_MAX_COUNT] ? ['…'] : [])];
   const text = `principals without limits can pin the whole cache and take all schedules: ${shown.join(', ')}`;
-  const remedy =
-    'give them maxKept, maxJobs and maxSchedules with `ringload access set`, or set the defaults of the access file';
+  const remedy = 'give them maxKept, maxJobs and maxSchedules with `ringload access set`';
   return [...lifted, note(TEAMS, text, remedy)];
 }

@@ -73,6 +73,11 @@ test('users: tokens and key pairs hold at every peer and guest, across restarts 
   const { stdout: listed } = await access('list');
   t.regex(listed, new RegExp(`ann +${token.id} +token .* never +laptop`));
 
+  const asOwnUser = async (...words: string[]) =>
+    (await runInside(words, { env: { RINGLOAD_PEER: all[1]!.restUrl } })).stdout;
+  t.regex(await asOwnUser('doctor', '--json'), /S3 is open to this machine only, with a key pair/);
+  t.regex(await asOwnUser('cluster', 'audit'), /new token \w+, with the role read on s3/);
+
   await made('set', 'ann', '--read', 's3://origin/other', '--max-jobs', '2');
   await gets(403, byToken(token.token));
   await gets(403, byKey(key));

@@ -14,6 +14,7 @@ import { formatTime, printable, tableLines } from '../../text/format.ts';
 async function usersOf(context: CliContext, input: CommandInput): Promise<RingloadClient['users']> {
   const file = input.text('secretFile');
   const secret = file === undefined ? undefined : await readSecretFile(file, '--secret-file');
+  if (secret === '') throw invalidArgument(`--secret-file ${file} is empty`);
   const client = await context.connect(
     secret === undefined ? {} : { token: secretTokenOf(secret, Date.now()) },
   );
@@ -108,7 +109,9 @@ export async function runAccessRevoke(context: CliContext, input: CommandInput):
     await usersOf(context, input)
   ).revoke({ name, ...(id !== undefined && { id }) });
   await context.print(revoked, () => [
-    id === undefined ? `${name} is removed` : `${id} of ${name} is revoked`,
+    id === undefined
+      ? `${name} is removed; its schedules, pins and directories stay, and go to a new user of that name`
+      : `${id} of ${name} is revoked`,
   ]);
   return 0;
 }

@@ -118,7 +118,7 @@ export function requireRole(ctx: HttpContext, role: Role): void {
       ? 'this cluster wants a token: send Authorization: Bearer …, or set RINGLOAD_TOKEN'
       : isSecretToken(presentedIn(ctx).token)
         ? 'this peer has another secret, or the clocks differ by over 15 minutes'
-        : 'this peer does not know the token';
+        : 'this peer does not know the token: it is wrong, revoked or expired';
     throw new RingloadError('unauthenticated', message);
   }
   if (includesRole(caller.role, role)) return;

@@ -60,8 +60,14 @@ export const USER_ROUTES = [
     output: { 200: json(schemas.newCredential, 'made') },
     run: async ({ body }, { services, note }) => {
       const { kind, label, expires: lifetimeMs } = body;
-      const made = await services.users.add({ ...statedIn(body), kind, label, lifetimeMs });
-      note({ action: 'user', subject: made.name, details: `new ${kind} ${made.id}` });
+      const { rights, made } = await services.users.add({
+        ...statedIn(body),
+        kind,
+        label,
+        lifetimeMs,
+      });
+      const details = `new ${kind} ${made.id}, with the role ${rightsText(rights)}`;
+      note({ action: 'user', subject: made.name, details });
       return made;
     },
   }),

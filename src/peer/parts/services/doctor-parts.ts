@@ -90,7 +90,7 @@ export function openDoctor(context: Context): DoctorService {
           }),
       ],
       ['mount', () => Promise.resolve(checkSetbacks(stores, health))],
-      ['access', () => Promise.resolve(checkExposure(settings))],
+      ['access', () => Promise.resolve(checkExposure(settings, access.list))],
     ],
   });
 }
