@@ -128,6 +128,11 @@ export class Asked {
     return this.#publishing(root).map(({ by }) => by);
   }
 
+  /** Who has set a schedule of exactly these paths. It may have ended. */
+  schedulersOf(roots: readonly string[]): Person[] {
+    return this.#schedules.filter((it) => isSamePaths(rootsOf(it.load), roots)).map(({ by }) => by);
+  }
+
   /** The next runs of the directory's schedule are those of its new owner. */
   handOver(root: string, to: Person): void {
     this.#schedules = [

@@ -81,7 +81,11 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     };
   },
   apply: (model, { load, by }, sinceMs) => ofLoad(model, load, by, sinceMs),
-  stop: (model, { path }) => ({ not_found: !lastJobOf(model, path) }),
+  stop: (model, { path, by }) => {
+    const job = lastJobOf(model, path);
+    const isActive = job && model.passes.has(job.id);
+    return { not_found: !job, forbidden: isActive && !mayEnd(model, by, job.spec.owner, [path]) };
+  },
   retry: (model, { path, by }, sinceMs) => {
     const job = lastJobOf(model, path);
     if (!job) return { not_found: true };
@@ -103,7 +107,7 @@ const CAUSES: { readonly [Of in Kind]: Row<Of> } = {
     const job = lastJobOf(model, path);
     return { not_found: !job, conflict: job?.state !== 'SUCCEEDED' };
   },
-  unschedule: () => ({}),
+  unschedule: (model, { path, by }) => ({ forbidden: isScheduledByOthers(model, by, [path]) }),
   rollback: (model, { path, by, which }) => {
     const all = ownSnapshots(model, path);
     const owner = model.ownerOf(path);
@@ -220,7 +224,9 @@ function ofLoad(model: Model, load: Load, by: Person, sinceMs: number): Causes {
   const isEmpty = (root: string): boolean =>
     filesIn(root).length > 0 && filesIn(root).every((it) => model.bucket.has(it) === ABSENT);
   return {
-    forbidden: isSnapshot && isOfOthers(model, roots[0]!, by),
+    forbidden:
+      (isSnapshot && isOfOthers(model, roots[0]!, by)) ||
+      (load.every && isScheduledByOthers(model, by, roots)),
     conflict:
       meetsOtherKind ||
       meetsOtherLayout ||
@@ -257,6 +263,21 @@ function isOfOthers(model: Model, root: string, by: Person): boolean {
     .flatMap(({ spec }) => (spec.snapshot && spec.path === root ? [spec.owner] : []));
   const owners = owner === undefined ? [...loading, ...model.asked.publishersOf(root)] : [owner];
   return owners.some((it) => !isOwnerOrAdmin(by, it));
+}
+
+function mayEnd(
+  model: Model,
+  by: Person,
+  maker: string | undefined,
+  roots: readonly string[],
+): boolean {
+  const isOwn = (path: string): boolean =>
+    model.snapshotsOf(path).some(({ root }) => isWithin(root, path) && model.ownerOf(root) === by);
+  return isOwnerOrAdmin(by, maker) || roots.every(isOwn);
+}
+
+function isScheduledByOthers(model: Model, by: Person, roots: readonly string[]): boolean {
+  return model.asked.schedulersOf(roots).some((maker) => !mayEnd(model, by, maker, roots));
 }
 
 function isOwnerOrAdmin(by: Person, owner: string | undefined): boolean {
