@@ -111,7 +111,7 @@ export function wantedCountOf(state: ClusterState, snapshot: SnapshotRecord): nu
   return wantedCount > replicaCount && !isAlone(state) ? wantedCount : replicaCount;
 }
 
-function respondingCount({ members }: ClusterState): number {
+export function respondingCount({ members }: ClusterState): number {
   return [...members.values()].filter((it) => isOnRing(it) && !isSuspected(it)).length;
 }
 

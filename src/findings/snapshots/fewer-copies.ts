@@ -1,7 +1,7 @@
 /** Finds the published directories whose current snapshot was made with fewer copies than it has wanted. Pure. */
 import { fewerCopiesText, REPEAT_ADVICE } from '../../base/model/snapshots/snapshot-risk.ts';
 import type { ClusterState } from '../../cluster/state/cluster-state.ts';
-import { wantedCountOf } from '../../cluster/state/inherited-copies.ts';
+import { respondingCount, wantedCountOf } from '../../cluster/state/inherited-copies.ts';
 import { nextSnapshotOf } from '../../cluster/state/snapshots/next-snapshot.ts';
 import { currentOf, isPublished } from '../../cluster/state/snapshots/snapshot-record.ts';
 import type { CheckResult } from '../../contract/values.ts';
@@ -17,7 +17,12 @@ export function checkFewerCopies(state: ClusterState): CheckResult[] {
     .filter((set) => wantedCountOf(state, currentOf(set)) > currentOf(set).replicaCount);
   const named = sets.slice(0, NAMED_MAX_COUNT).map((set) => {
     const [{ root }, snapshot] = [set, currentOf(set)];
-    const text = fewerCopiesText({ ...snapshot, root }, wantedCountOf(state, snapshot));
+    const wantedCount = wantedCountOf(state, snapshot);
+    const text = fewerCopiesText({ ...snapshot, root }, wantedCount);
+    if (respondingCount(state) < wantedCount) {
+      const remedy = `start or add peers until ${wantedCount} respond, and then publish it again`;
+      return { ...note('snapshot', text, remedy), path: root };
+    }
     const { command, obstacle = REPEAT_ADVICE } = nextSnapshotOf(state, set);
     const remedy = command
       ? `once there is room, run: ${command}`

@@ -19,7 +19,10 @@ const [path, file, other] = ['d', 'd/0.bin', 'd/4.bin'].map((it) => `${BUCKET}/$
 ];
 const admin = { by: 'admin', at: 0, path } as const;
 
-for (const seed of seeds(sampleOf(80))) {
+/** It ends with fewer peers than a snapshot wants copies. */
+const RARE_SEED = 9068;
+
+for (const seed of new Set([...seeds(sampleOf(80)), RARE_SEED])) {
   test.serial(`model: all promises hold with seed ${seed}`, async (t) => {
     t.timeout(1_800_000);
     const run = drawRun(seed);
