@@ -92,7 +92,10 @@ const worker = ({ workerUrl, principal }: Client, target: string) =>
 
 const s3Target = (path: string): string => path.slice('s3:/'.length);
 const hubTarget = (path: string): string =>
-  path.replace(/^hf:\/\/([^/]+\/[^/]+)/, '/hf/$1/resolve/main');
+  path.replace(
+    /^hf:\/\/([^/]+\/[^/@]+)(?:@(\w+))?/,
+    (_, id: string, revision = 'main') => `/hf/${id}/resolve/${revision}`,
+  );
 
 export const DOORS = {
   s3: {

@@ -31,7 +31,8 @@ import { inCampaign } from '../../../support/campaign.ts';
 const AWAY_STATUS: Record<DoorName, number> = {
   s3: 503,
   rest: 502,
-  hub: 502,
+  // The name may be that of an own model, whose store is away too.
+  hub: 409,
   batch: 502,
   alluxio: 502,
   peer: 502,

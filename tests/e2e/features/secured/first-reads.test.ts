@@ -14,7 +14,10 @@ async function* unread(store: keyof typeof doors.stores) {
   for (;;) {
     const { path: root, files } = doors.stores[store].add(`first-${++directoryCount}`, SIZES);
     const [earlier, current] = [await doors.snapshot(root), await doors.snapshot(root)];
-    const directories = { ordinary: root, current, earlier };
+    // As the hub's clients do. `main` needs the main thread here, because the name may become own.
+    const info = store === 'hub' && `/hf/api/models/${root.slice('hf://'.length)}`;
+    const commit = info && (await peers[0].api.json<{ sha: string }>('GET', info)).sha;
+    const directories = { ordinary: commit ? `${root}@${commit}` : root, current, earlier };
     for (const file of files)
       yield (kind: keyof typeof directories) => ({
         ...file,

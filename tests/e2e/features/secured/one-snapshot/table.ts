@@ -274,7 +274,7 @@ print(*map(len, FileDataset("${ROOT}")[:]))`,
 export const NO_FILES = new RegExp(
   [
     String.raw`^\w+ /(?:api/v1/|health|livez|readyz|metrics|version|openapi)`,
-    String.raw`^\w+ /v1/(?:jobs|loads?|plan|schedules|cache|cluster|self|whoami|history|doctor|support|bench|mounts|readers|events|node|ufsInfo|repository)\b`,
+    String.raw`^\w+ /v1/(?:jobs|loads?|plan|schedules|cache|cluster|self|users|whoami|history|doctor|support|bench|mounts|readers|events|node|ufsInfo|repository)\b`,
     String.raw`^POST /v1/(?:snapshots/|(?:rm|mkdir|touch|mv|copy|chunk|file)/:id)`,
     String.raw`^GET /v1/(?:snapshots(?:/(?:jobs|shown|diff))?|files/(?:changes|places))$`,
     String.raw`^\w+ /v1/writes(?!/copy$)`,
