@@ -83,7 +83,7 @@ test.serial(
     const handOver = (to: string, by: Person = 'admin') =>
       scene.ask(as(by), 'POST /v1/snapshots/hand-over', {}, { path, to });
     await t.throwsAsync(handOver('speech', 'vision'), { code: 'forbidden' });
-    await t.throwsAsync(handOver('speach'), { message: /has no principal .speach/ });
+    await t.throwsAsync(handOver('speach'), { message: /knows no principal .speach/ });
     await t.throwsAsync(handOver('reader'), { message: /reader lacks the role load/ });
     t.like(await handOver('speech'), { owner: 'speech' });
     t.like(await scene.ask(ADMIN, 'GET /v1/jobs/:id', { id: jobId }), { state: 'STOPPED' });
